@@ -34,7 +34,7 @@ package struct QueueMetrics: Sendable, Hashable {
     /// Metrics that include the consumers that the broker cannot see.
     package struct Uncounted: Sendable, Hashable {
         /// The messages that those consumers hold from all queues together, which is an upper bound for this queue.
-        package var mostHeld = 0
+        package var maxHeld = 0
         /// The change of the ready and the counted unacknowledged messages, per second.
         package var growthRate: Double?
 

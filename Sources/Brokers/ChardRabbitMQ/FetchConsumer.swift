@@ -15,7 +15,7 @@ struct FetchConsumer {
     }
 
     /// The number of counts after which the fetches get a new consumer, because a delivery can be lost with its node.
-    static let mostCounts = 50
+    static let maxCounts = 50
 
     /// The fetches that have no message yet, oldest first.
     private(set) var waiting: ArraySlice<UInt32>
@@ -39,7 +39,7 @@ struct FetchConsumer {
         isQueueEmpty = status.messages == 0 && status.consumers > 0
         let wasEmpty = !hadMessages
         hadMessages = !isQueueEmpty
-        if (isQueueEmpty && wasEmpty) || counts >= Self.mostCounts { return cancel() }
+        if (isQueueEmpty && wasEmpty) || counts >= Self.maxCounts { return cancel() }
         return isCancelled ? .wait : .countLater
     }
 

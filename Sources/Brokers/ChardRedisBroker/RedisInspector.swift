@@ -96,7 +96,7 @@ package final class RedisInspector: QueueInspector {
 extension QueueMetrics {
     fileprivate func sharing(_ heldByOthers: Int) -> QueueMetrics {
         var metrics = self
-        metrics.uncounted?.mostHeld = heldByOthers
+        metrics.uncounted?.maxHeld = heldByOthers
         return metrics
     }
 }

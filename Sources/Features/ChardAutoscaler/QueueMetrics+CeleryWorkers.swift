@@ -10,7 +10,7 @@ extension QueueMetrics {
         var metrics = self
         metrics.consumers? += celeryWorkers.count
         // This is an upper bound. Too high a number only keeps replicas for longer.
-        metrics.unacknowledged? += uncounted.mostHeld
+        metrics.unacknowledged? += uncounted.maxHeld
 
         // A worker counts its tasks by name, not by queue, so its rate is divided evenly. The sum over its queues is
         // right.

@@ -14,7 +14,7 @@ package struct DeadFilter: Sendable, Hashable {
     package var until: Double?
 
     /// The shortest prefix of an ID that is accepted. A shorter one would match too many IDs.
-    package static let shortestID = 6
+    package static let minIDPrefixLength = 6
 
     package init() {}
 
@@ -31,6 +31,6 @@ package struct DeadFilter: Sendable, Hashable {
 
     private static func matches(id: String, _ message: DeadMessage) -> Bool {
         guard let taskID = message.taskID else { return false }
-        return taskID == id || (id.utf8.count >= shortestID && taskID.hasPrefix(id))
+        return taskID == id || (id.utf8.count >= minIDPrefixLength && taskID.hasPrefix(id))
     }
 }

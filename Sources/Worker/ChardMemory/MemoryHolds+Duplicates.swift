@@ -157,7 +157,7 @@ extension MemoryHolds {
 
             let previous = state.followed[queue]?[original]
             let due = max(now + delay.milliseconds, previous?.due ?? 0)
-            let usualDeadline = previous?.deadline ?? now + FollowedTask.patience.milliseconds
+            let usualDeadline = previous?.deadline ?? now + FollowedTask.resultTimeout.milliseconds
             state.followed[queue, default: [:]][original] = (due: due, deadline: isSilent ? now : usualDeadline)
         }
     }
@@ -168,7 +168,7 @@ extension MemoryHolds {
             let due = followed.filter { $0.value.due <= now }
             return due.elements.prefix(FollowedTask.page).map { original, times in
                 // The longer a task has been watched, the less often it is checked.
-                let watchedFor = FollowedTask.patience - .milliseconds(times.deadline - now)
+                let watchedFor = FollowedTask.resultTimeout - .milliseconds(times.deadline - now)
                 let interval = min(
                     max(watchedFor / 10, FollowedTask.intervals.lowerBound),
                     FollowedTask.intervals.upperBound

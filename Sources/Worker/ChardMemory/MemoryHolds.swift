@@ -101,7 +101,7 @@ package struct MemoryHolds: HoldStore {
 
             // A token that already holds a slot only renews it.
             if state.slots[line]?[request.token] == nil {
-                if now < state.quietUntil { return .notNow }
+                if now < state.quietUntil { return .recovering }
                 if !request.isFirst, let holdingQueue = holdingQueues.byLine[line] { return .behind(holdingQueue) }
 
                 // Queues that share a limit take turns, so the slot is kept for another queue that has waited long
@@ -147,7 +147,7 @@ package struct MemoryHolds: HoldStore {
             if let holdingQueue = holdingQueues.byLine[line] { return holdingQueue }
 
             let createdCount = holdingQueues.createdCount ?? 0
-            if holdingQueues.free.isEmpty, createdCount < line.mostHoldingQueues {
+            if holdingQueues.free.isEmpty, createdCount < line.maxHoldingQueues {
                 holdingQueues.free = [createdCount]
                 holdingQueues.createdCount = createdCount + 1
             }

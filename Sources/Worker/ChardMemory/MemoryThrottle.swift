@@ -43,7 +43,7 @@ struct MemoryThrottle: Sendable {
         }
 
         guard cost < 0 || wait == 0 else {
-            refusedUntil = now + wait + ThrottleRequest.patience.milliseconds
+            refusedUntil = now + wait + ThrottleRequest.retryTimeout.milliseconds
             if request.reservesRoom, cost >= reserved { reservation = (cost: cost, until: refusedUntil) }
             return .wait(.milliseconds(wait))
         }

@@ -27,7 +27,7 @@ import Testing
         queue.consumers = chardConsumers
         queue.finishRate = 0
         queue.uncounted = .init()
-        queue.uncounted?.mostHeld = server.heldByOthers
+        queue.uncounted?.maxHeld = server.heldByOthers
         let celery = CeleryConsumers(
             workers: situation.workers,
             reports: situation.reports,

@@ -34,7 +34,7 @@ struct FetchConsumerTests {
 
     @Test func aLostDeliveryDoesNotCountAsAnEmptyQueue() {
         var consumer = FetchConsumer(for: [1])
-        let steps = (1...FetchConsumer.mostCounts).map { _ in consumer.counted(Self.filled) }
+        let steps = (1...FetchConsumer.maxCounts).map { _ in consumer.counted(Self.filled) }
         #expect(steps.last == .cancel && !consumer.isQueueEmpty && consumer.waiting == [1])
     }
 }

@@ -28,7 +28,7 @@ struct CeleryWorkerMetricsTests {
         #expect(queue.includingCeleryWorkers(among: second) == queue)
 
         var uncounted = QueueMetrics.Uncounted()
-        uncounted.mostHeld = 4
+        uncounted.maxHeld = 4
         uncounted.growthRate = -15
         queue.uncounted = uncounted
         #expect(queue.includingCeleryWorkers(among: first).finishRate == nil)

@@ -53,7 +53,8 @@ struct FairnessTests {
         func runTime(of name: String, each time: Double) -> Double {
             zip(starts, labels).filter { $0.0 >= 2000 && $0.1 == name }.reduce(0) { $0 + min(time, 34_000 - $1.0) }
         }
-        let (long, short) = (runTime(of: "long", each: 2000), runTime(of: "short", each: 100))
+        let long = runTime(of: "long", each: 2000)
+        let short = runTime(of: "short", each: 100)
         #expect(abs(long / (long + short) / (weight / (weight + 1)) - 1) < 0.1, "\(long) to \(short)")
     }
 

@@ -119,7 +119,8 @@ final class History {
     }
 
     private func perform(_ event: Scenario.Event) throws {
-        let (clock, client) = (world.clock, client)
+        let clock = world.clock
+        let client = client
         switch event {
         case .send(let single): send(single)
         case .chain(let calls): send(try chain(calls.map { try $0.signature }), of: calls)
@@ -164,9 +165,10 @@ final class History {
     }
 
     private func send(_ single: Scenario.Single) {
-        let (ledger, time, call, client) = (
-            world.ledger, world.clock.elapsed, single.call, single.claims ? client : plainClient
-        )
+        let ledger = world.ledger
+        let time = world.clock.elapsed
+        let call = single.call
+        let client = single.claims ? client : plainClient
         operate {
             var options = SendOptions(queue: single.queue)
             options.id = call.id

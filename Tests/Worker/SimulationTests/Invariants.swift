@@ -6,7 +6,10 @@ struct Invariants {
     private let scenario: Scenario
     private let ledger: Ledger.State
 
-    init(_ scenario: Scenario, _ ledger: Ledger.State) { (self.scenario, self.ledger) = (scenario, ledger) }
+    init(_ scenario: Scenario, _ ledger: Ledger.State) {
+        self.scenario = scenario
+        self.ledger = ledger
+    }
 
     private func has(_ matches: (Scenario.Event) -> Bool) -> Bool { scenario.events.contains { matches($0.event) } }
 

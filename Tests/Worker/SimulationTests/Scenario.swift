@@ -146,7 +146,10 @@ struct Scenario: Sendable {
             )
         }
         events.sort { $0.time < $1.time }
-        for kind in rules.indices { (rules[kind].isThrottled, rules[kind].isFair) = (dice.chance(12), dice.chance(20)) }
+        for kind in rules.indices {
+            rules[kind].isThrottled = dice.chance(12)
+            rules[kind].isFair = dice.chance(20)
+        }
     }
 
     /// The concurrency limits that a worker may apply at that time, and since when all of them count their tasks.
@@ -174,7 +177,10 @@ struct Scenario: Sendable {
         if focus == .order { call.retries = 0 }
         if !rules[call.kind].isAtMostOnce, focus != .waiting {
             // More often than `max_deliveries`.
-            if dice.chance(6) { (call.requeues, call.work) = (Self.maxDeliveries + 1, min(call.work, 5)) }
+            if dice.chance(6) {
+                call.requeues = Self.maxDeliveries + 1
+                call.work = min(call.work, 5)
+            }
             if dice.chance(focus == .order ? 20 : 5) { call.crashes = 1 }
         }
         calls.append(call)

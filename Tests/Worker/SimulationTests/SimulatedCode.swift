@@ -18,7 +18,10 @@ final class SimulatedCode: Sendable {
     private let worker: Int
     private let world: World
 
-    init(worker: Int, _ world: World) { (self.worker, self.world) = (worker, world) }
+    init(worker: Int, _ world: World) {
+        self.worker = worker
+        self.world = world
+    }
 
     /// - Throws: `CancellationError` if it was told to stop, after its cleanup.
     func run(_ call: Scenario.Call, attempt: Int) async throws -> End {

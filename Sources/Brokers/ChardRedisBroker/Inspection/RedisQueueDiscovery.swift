@@ -3,8 +3,8 @@ import ChardRedis
 /// Finds the queues that Celery has bound. Redis has no list of exchanges, so this scans the keys, one step per call.
 struct RedisQueueDiscovery: Sendable {
     private static let keysPerStep = 2000
-    private static let mostExchanges = 500
-    private static let mostBindings = 1000
+    private static let maxExchanges = 500
+    private static let maxBindings = 1000
 
     private var cursor = "0"
     private var exchanges: Set<String> = []
@@ -19,7 +19,7 @@ struct RedisQueueDiscovery: Sendable {
             RedisCommand("SCAN", cursor, "MATCH", pattern + "*", "COUNT", Self.keysPerStep)
         ])
         cursor = step[0].array?.first?.text ?? "0"
-        for key in step[0].array?.last?.texts ?? [] where exchanges.count < Self.mostExchanges {
+        for key in step[0].array?.last?.texts ?? [] where exchanges.count < Self.maxExchanges {
             let name = String(decoding: key.utf8.dropFirst(start.utf8.count), as: UTF8.self)
             // The queues of control and events belong to single processes, and kombu leaves their bindings behind.
             let isBroadcast =
@@ -27,7 +27,7 @@ struct RedisQueueDiscovery: Sendable {
             if !isBroadcast, !name.hasSuffix(".pidbox") { exchanges.insert(name) }
         }
         let names = Array(exchanges)
-        let tables = try link.replies(to: names.map { RedisCommand("SRANDMEMBER", start + $0, Self.mostBindings) })
+        let tables = try link.replies(to: names.map { RedisCommand("SRANDMEMBER", start + $0, Self.maxBindings) })
         var queues: Set<String> = []
         for (name, table) in zip(names, tables) {
             if table.texts.isEmpty { exchanges.remove(name) }

@@ -24,7 +24,7 @@ struct RedisReading {
     private static let attempt = "reading the queues"
     private static let mostQueues = 5000
     /// Each costs the transfer of one message.
-    private static let mostHeads = 200
+    private static let maxHeads = 200
 
     private(set) var queues: [Queue] = []
     private(set) var server: RedisServerState
@@ -54,7 +54,7 @@ struct RedisReading {
             leases[id] = nil
         }
 
-        let lists = try count(Array(names), leases: leases, time: time, on: link).prefix(Self.mostHeads)
+        let lists = try count(Array(names), leases: leases, time: time, on: link).prefix(Self.maxHeads)
         let heads = try link.replies(to: lists.map { RedisCommand("LINDEX", $0.key, -1) })
         for (list, head) in zip(lists, heads) { queues[list.queue].heads[list.key] = head.bytes?.hashValue }
     }

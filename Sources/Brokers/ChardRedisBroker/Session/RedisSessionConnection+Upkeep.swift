@@ -28,7 +28,7 @@ extension RedisSessionConnection {
         var steadySince = 0
         /// Redis's clock minus the monotonic one, in milliseconds.
         var clockOffset = 0
-        var mostReplicas = 0
+        var maxReplicas = 0
         /// The calls of `WATCH` that the server had counted at the last reading.
         var watchCount: Int?
         /// Whether the session leaves `unacked` alone during the quiet phase.
@@ -148,8 +148,8 @@ extension RedisSessionConnection {
     /// A master that has lost a replica may have been replaced by it.
     func checkMaster(_ role: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
         let count = role.replicaCount ?? 0
-        upkeep.mostReplicas = max(upkeep.mostReplicas, count)
-        if count < max(1, upkeep.mostReplicas), link.stream.isFormerMaster { throw .formerMaster(url) }
+        upkeep.maxReplicas = max(upkeep.maxReplicas, count)
+        if count < max(1, upkeep.maxReplicas), link.stream.isFormerMaster { throw .formerMaster(url) }
     }
 
     /// Returns the messages that Celery's workers have held for longer than the visibility timeout, as they do themselves.

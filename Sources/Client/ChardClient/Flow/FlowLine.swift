@@ -32,7 +32,7 @@ package enum FlowLine: Sendable, Hashable {
     package var isRate: Bool { if case .rate = self { true } else { false } }
 
     /// With more holding queues than this, it shares one.
-    package var mostHoldingQueues: Int { isPerKey ? HoldLimits.holdingQueuesOfLimits : HoldLimits.holdingQueues }
+    package var maxHoldingQueues: Int { isPerKey ? HoldLimits.holdingQueuesOfLimits : HoldLimits.holdingQueues }
 
     package init?(_ text: String) {
         let parts = text.split(separator: "\t", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)

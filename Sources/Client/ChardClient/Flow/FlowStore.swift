@@ -53,7 +53,7 @@ struct FlowStore: HoldStore {
         switch reply.integer {
         case 1: return .taken
         case -1: return .unknown
-        case -2: return .notNow
+        case -2: return .recovering
         default: return .full
         }
     }
@@ -83,7 +83,7 @@ struct FlowStore: HoldStore {
         let reply = try await client.evaluate(
             FlowScripts.assignHoldingQueue,
             keys: lineKeys(queue) + [holdingQueueCount(queue), queuesKey],
-            arguments: [line.text, line.mostHoldingQueues, queue, line.isPerKey ? 1 : 0]
+            arguments: [line.text, line.maxHoldingQueues, queue, line.isPerKey ? 1 : 0]
         )
         guard let holdingQueue = reply.text.flatMap(Int.init) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")

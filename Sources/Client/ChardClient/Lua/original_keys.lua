@@ -6,5 +6,5 @@ local originals_key = KEYS[1]
 -- A hash of the time at which each original is overdue.
 local deadlines_key = KEYS[2]
 
--- An original is overdue after this many seconds without a result. The same as `FollowedTask.patience`.
+-- An original is overdue after this many seconds without a result. The same as `FollowedTask.resultTimeout`.
 local RESULT_TIMEOUT_SECONDS = 518400

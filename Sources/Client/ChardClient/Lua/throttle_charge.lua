@@ -19,7 +19,7 @@ local first_rate = 5
 -- include: clock
 -- include: expiry
 
--- The same as `ThrottleRequest.steps`, `longestMargin` and `patience`.
+-- The same as `ThrottleRequest.steps`, `longestMargin` and `retryTimeout`.
 local STEPS_PER_PERIOD = 50
 local MAX_MARGIN = 1000
 local RETRY_TIMEOUT = 3000

@@ -153,7 +153,7 @@ package enum SlotAcquisition: Sendable, Hashable {
     /// The store does not know the queue.
     case unknown
     /// The store has lost its data, and running tasks have not registered again yet.
-    case notNow
+    case recovering
 }
 
 /// The arguments of `swapClaim`.
@@ -239,7 +239,7 @@ package struct FollowedTask: Sendable, Hashable {
     /// The most tasks that `dueOriginals` returns at once.
     package static let page = 100
     /// After this time without a result, the task is overdue. The list of its followers is stored for a day longer.
-    package static let patience = Duration.seconds(6 * 86_400)
+    package static let resultTimeout = Duration.seconds(6 * 86_400)
     /// The shortest and the longest time between two checks for the task's result.
     package static let intervals = Duration.seconds(3)...Duration.seconds(600)
 

@@ -21,7 +21,7 @@ package struct ThrottleRequest: Sendable {
     /// A charge outlasts its period by one step, but at most by this time, because a task starts a little after it.
     package static let longestMargin = Duration.seconds(1)
     /// How long after its wait a refused task is expected to ask again.
-    package static let patience = Duration.seconds(3)
+    package static let retryTimeout = Duration.seconds(3)
 
     package var scope: KeyedLine.Scope
     package var rates: [Throttle.Rate]

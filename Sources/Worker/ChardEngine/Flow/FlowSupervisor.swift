@@ -153,7 +153,7 @@ package final class FlowSupervisor: EngineComponent {
     /// limit from one that waits for a worker.
     private func reportExhaustedLimits() async throws {
         for name in pool.runners.read(\.exhaustedLimits).sorted(by: { $0.text < $1.text }) {
-            try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.patience)
+            try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.retryTimeout)
         }
     }
 

@@ -128,7 +128,7 @@ struct Permits: Sendable {
                 return await take(request, &permit)
             case .behind(let holdingQueue): return .behind(holdingQueue: holdingQueue)
             case .full: return .full(request.line)
-            case .notNow: return .retry(after: Self.retryDelay)
+            case .recovering: return .retry(after: Self.retryDelay)
             }
         } catch {
             // The request may have taken effect.

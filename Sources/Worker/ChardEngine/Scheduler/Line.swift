@@ -87,7 +87,7 @@ struct Line {
     /// How many requests for a permit are under way.
     var asking = 0
     /// How many requests may be under way. A denial sets it to one, and each permit raises it.
-    var mostAsking = Int.max / 2
+    var maxAsking = Int.max / 2
     /// After an error, the line gets no turn before this time.
     var retryAt = MonotonicTime(nanoseconds: 0)
     /// The line's position among the waiters of resources, and since when it has waited. It keeps both until it gets a
@@ -122,7 +122,7 @@ struct Line {
     /// Whether the line has a message for which no request is under way.
     func wantsTurn(at now: MonotonicTime) -> Bool {
         let available = held.count + fetched.count + (holdingQueue == nil ? 0 : 1)
-        return now >= retryAt && asking < min(mostAsking, available)
+        return now >= retryAt && asking < min(maxAsking, available)
     }
 
     /// Whether the scheduler can forget the line.

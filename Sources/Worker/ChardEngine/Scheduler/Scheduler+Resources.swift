@@ -47,7 +47,7 @@ extension Scheduler {
     ///
     /// - Parameter request: The sequence number of the request.
     mutating func apply(_ refusal: Refusal, to line: inout Line, askedAt request: Int) {
-        line.mostAsking = 1
+        line.maxAsking = 1
         let waited = Duration.nanoseconds(now.nanoseconds(since: line.place?.since ?? now))
         switch refusal {
         case .wait(let name, let time):

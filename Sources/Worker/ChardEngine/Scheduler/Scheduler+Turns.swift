@@ -53,7 +53,7 @@ extension Scheduler {
             }
         }
         end(request, &line)
-        line.mostAsking += 1
+        line.maxAsking += 1
         line.place = nil
         startFirst(&line)
         settle(line)

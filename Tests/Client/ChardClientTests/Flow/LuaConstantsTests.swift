@@ -12,14 +12,18 @@ import Testing
         expect(FlowScripts.closeLine, "OPEN_AFTER_ARRIVAL", is: HoldLimits.openAfterArrival.milliseconds)
 
         expect(DuplicateScripts.burst, "MAX_LATE_WAITS", is: BurstMember.lateWaits)
-        expect(DuplicateScripts.dueOriginals, "RESULT_TIMEOUT_SECONDS", is: FollowedTask.patience.milliseconds / 1000)
+        expect(
+            DuplicateScripts.dueOriginals,
+            "RESULT_TIMEOUT_SECONDS",
+            is: FollowedTask.resultTimeout.milliseconds / 1000
+        )
         expect(DuplicateScripts.dueOriginals, "PAGE_SIZE", is: FollowedTask.page)
         expect(DuplicateScripts.dueOriginals, "MIN_INTERVAL", is: FollowedTask.intervals.lowerBound.milliseconds)
         expect(DuplicateScripts.dueOriginals, "MAX_INTERVAL", is: FollowedTask.intervals.upperBound.milliseconds)
 
         expect(ThrottleScripts.charge, "STEPS_PER_PERIOD", is: ThrottleRequest.steps)
         expect(ThrottleScripts.charge, "MAX_MARGIN", is: ThrottleRequest.longestMargin.milliseconds)
-        expect(ThrottleScripts.charge, "RETRY_TIMEOUT", is: ThrottleRequest.patience.milliseconds)
+        expect(ThrottleScripts.charge, "RETRY_TIMEOUT", is: ThrottleRequest.retryTimeout.milliseconds)
 
         expect(LeaseScripts.take, "RECEIPT_SECONDS", is: Receipt.lifetime)
     }

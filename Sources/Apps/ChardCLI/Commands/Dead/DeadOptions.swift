@@ -35,9 +35,9 @@ struct DeadOptions: ParsableArguments {
     ///
     /// - Parameter ids: Task IDs or their prefixes.
     func filter(ids: [String] = []) throws -> DeadFilter {
-        if let shortID = ids.first(where: { $0.utf8.count < DeadFilter.shortestID }) {
+        if let shortID = ids.first(where: { $0.utf8.count < DeadFilter.minIDPrefixLength }) {
             throw ValidationError(
-                "\"\(shortID)\" is too short for an id prefix; use at least \(DeadFilter.shortestID) characters"
+                "\"\(shortID)\" is too short for an id prefix; use at least \(DeadFilter.minIDPrefixLength) characters"
             )
         }
 
