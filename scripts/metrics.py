@@ -202,7 +202,8 @@ def declared(text: str) -> dict[str, str]:
     for name, counter in re.findall(rf"\bHealthMetric\(\s*{NAME},\s*(isCounter: true)?", text):
         types[name] = "counter" if counter else "gauge"
     # A histogram differs from a gauge only in the type of its last argument.
-    types |= dict.fromkeys(re.findall(rf'\bHealthMetric\(\s*{NAME},\s*"[^"]*",\s*\w*times\b', text), "histogram")
+    histogram = rf'\bHealthMetric\(\s*{NAME},\s*"[^"]*",\s*(?:\w*times|histograms)\b'
+    types |= dict.fromkeys(re.findall(histogram, text), "histogram")
     if prefix := re.search(r'HealthMetric\(\s*"(\w+)\\\(name\)"', text):
         types |= {prefix[1] + name: "gauge" for name in re.findall(r'\bgauge\(\s*"(\w+)"', text)}
     return types
