@@ -41,7 +41,8 @@ final class HTTPHandle {
             { line, _, count, context in
                 HTTPHandle.fromContext(context).receiveHeaderLine(.init(start: line, count: count))
             },
-            { bytes, _, count, context in HTTPHandle.fromContext(context).receiveBody(.init(start: bytes, count: count))
+            { bytes, _, count, context in
+                HTTPHandle.fromContext(context).receiveBody(.init(start: bytes, count: count))
             }
         )
         // The following callbacks abort the transfer by returning 1.
@@ -49,7 +50,8 @@ final class HTTPHandle {
             HTTPHandle.fromContext(context).allowSending() ? 0 : 1
         }
         if !HostResolver.isNumeric(proxy?.server.host ?? transfer.call.address ?? url.server.host) {
-            chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.fromContext(context).allowLookup() ? 0 : 1
+            chard_curl_on_lookup(easy, context) { _, _, context in
+                HTTPHandle.fromContext(context).allowLookup() ? 0 : 1
             }
         }
     }

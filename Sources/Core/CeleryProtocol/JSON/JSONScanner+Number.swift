@@ -37,7 +37,7 @@ extension JSONScanner {
         guard ASCII.isDigit(byte) else { return try bareToken(negative: negative) }
         var magnitude: UInt64 = 0
         let exact: Bool
-        if byte == ASCII.zero {
+        if byte == ASCII.zero, isStrict {
             position &+= 1
             exact = true
         } else {

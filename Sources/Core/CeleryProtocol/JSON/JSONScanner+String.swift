@@ -30,7 +30,7 @@ extension JSONScanner {
             let byte = bytes[index]
             if byte == ASCII.quote {
                 position = index &+ 1
-                if seen >= 0x80 { _ = try text(start..<index, isASCII: false) }
+                if seen >= 0x80, isStrict { _ = try text(start..<index, isASCII: false) }
                 return plain
             }
             if byte == ASCII.backslash {

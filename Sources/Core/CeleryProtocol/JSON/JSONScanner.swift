@@ -7,7 +7,7 @@ package struct JSONScanner {
     /// The first byte that is not part of the text; never beyond the array.
     let end: Int
     let maxDepth: Int
-    /// If false, a string may contain control characters, and its invalid UTF-8 becomes U+FFFD.
+    /// If false, numbers may have leading zeros, strings may have control characters, and invalid UTF-8 becomes U+FFFD.
     let isStrict: Bool
     /// Whether a skipped object had a key that may turn it into one of kombu's envelopes.
     private(set) var metEnvelope = false

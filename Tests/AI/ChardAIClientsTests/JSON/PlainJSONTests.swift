@@ -21,6 +21,10 @@ struct PlainJSONTests {
         #expect(try CeleryValue(plainJSON: Array("\"a".utf8) + [0xFF] + Array("\"".utf8)) == .string("a\u{FFFD}"))
     }
 
+    @Test func numbersMayHaveLeadingZeros() throws {
+        #expect(try CeleryValue(plainJSON: Array("[07, -01.5]".utf8)) == .array([.int(7), .double(-1.5)]))
+    }
+
     @Test func absentMembersAreOmitted() {
         #expect(ChatMessage(.user, "x").json.plainJSONText == #"{"role":"user","content":"x"}"#)
         var body: CeleryValue = ["a": 1, "b": 2, "c": .null]
