@@ -73,7 +73,7 @@ class Router:
 
     def _destination(self, options: dict[str, Any]) -> Destination:
         """Follows `send_task_message` in `celery/app/amqp.py`, and then the broker."""
-        queue, exchange, kind, key = (options.get(candidate) for candidate in _ADDRESS)
+        queue, exchange, kind, key = (options.get(option) for option in _ADDRESS)
         others = {name: value for name, value in options.items() if name not in _ADDRESS and value is not None}
         if queue is None and exchange is None:
             queue = self.queues[self._app.conf.task_default_queue]
