@@ -95,10 +95,10 @@ struct LimitsInRedisTests {
     @Test func processesCountAgainstTheQuota() async throws {
         let bench = try Bench("quota: 1/d, max_in_flight: 1")
         let limits = Limits(bench.context)
-        try await limits.start(by: bench.client)
+        try await limits.countStart(by: bench.client)
         await limits.refundStart(by: bench.client)
-        try await limits.start(by: bench.client)
-        let problem = await AccessFixture.problem { try await limits.start(by: bench.client) }
+        try await limits.countStart(by: bench.client)
+        let problem = await AccessFixture.problem { try await limits.countStart(by: bench.client) }
         #expect(problem?.kind == .quotaExceeded && problem?.retryAfter != nil)
     }
 

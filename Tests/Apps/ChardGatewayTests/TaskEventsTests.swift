@@ -17,46 +17,46 @@ struct TaskEventsTests {
 
     @Test func onlyChangesAreSent() {
         var events = TaskEvents(after: nil)
-        #expect(words(events.next(view(nil))) == ["state"])
-        #expect(words(events.next(view(nil))).isEmpty)
-        #expect(words(events.next(view(.progress, ["done": 1]))) == ["state", "progress"])
-        #expect(words(events.next(view(.progress, ["done": 1]))).isEmpty)
-        #expect(words(events.next(view(.progress, ["done": 2]))) == ["progress"])
-        #expect(words(events.next(view(.success, ["text": "no generation"]))) == ["end"])
+        #expect(words(events.advance(to: view(nil))) == ["state"])
+        #expect(words(events.advance(to: view(nil))).isEmpty)
+        #expect(words(events.advance(to: view(.progress, ["done": 1]))) == ["state", "progress"])
+        #expect(words(events.advance(to: view(.progress, ["done": 1]))).isEmpty)
+        #expect(words(events.advance(to: view(.progress, ["done": 2]))) == ["progress"])
+        #expect(words(events.advance(to: view(.success, ["text": "no generation"]))) == ["end"])
     }
 
     @Test func anotherReplicaResumesFromAnID() {
         var first = TaskEvents(after: nil)
-        let sent = first.next(generating("Grü"))
+        let sent = first.advance(to: generating("Grü"))
         #expect(words(sent) == ["state", "+Grü"])
         var second = TaskEvents(after: sent.last?.id)
-        #expect(words(second.next(generating("Grüße"))) == ["state", "+ße"])
-        #expect(words(second.next(view(.success, ["message": ["content": "Grüße!"]]))) == ["+!", "end"])
+        #expect(words(second.advance(to: generating("Grüße"))) == ["state", "+ße"])
+        #expect(words(second.advance(to: view(.success, ["message": ["content": "Grüße!"]]))) == ["+!", "end"])
     }
 
     @Test(arguments: ["Hi", "Howdy there"]) func aRestartedGenerationResetsTheText(_ text: String) {
         var events = TaskEvents(after: nil)
-        _ = events.next(generating("Hello"))
-        #expect(words(events.next(generating(text))) == ["reset", "+" + text])
+        _ = events.advance(to: generating("Hello"))
+        #expect(words(events.advance(to: generating(text))) == ["reset", "+" + text])
     }
 
     @Test(arguments: ["", "-", "-1-0", "x-y", "99999999999999999999-1"]) func aForeignIDStartsFromTheBeginning(
         _ id: String
     ) {
         var events = TaskEvents(after: id)
-        #expect(words(events.next(generating("Hello"))).last == "+Hello")
+        #expect(words(events.advance(to: generating("Hello"))).last == "+Hello")
     }
 
     @Test(arguments: [("abc", ["+bc", "end"]), ("ok", ["end"])])
     func aStringResultCompletesOnlyItsOwnText(_ result: String, _ expected: [String]) {
         var events = TaskEvents(after: nil)
-        _ = events.next(generating("a"))
-        #expect(words(events.next(view(.success, .string(result)))) == expected)
+        _ = events.advance(to: generating("a"))
+        #expect(words(events.advance(to: view(.success, .string(result)))) == expected)
     }
 
     @Test func aCachedGenerationIsOneToken() {
         var events = TaskEvents(after: nil)
-        #expect(words(events.next(view(.success, ["text": "Hello", "tokens": [:]]))) == ["+Hello", "end"])
+        #expect(words(events.advance(to: view(.success, ["text": "Hello", "tokens": [:]]))) == ["+Hello", "end"])
     }
 
     @Test func resourcesMatchTheirSchema() {

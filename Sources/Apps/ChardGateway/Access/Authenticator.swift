@@ -13,12 +13,12 @@ final class Authenticator: Sendable {
     }
 
     /// A revoked key works for this many seconds at most.
-    private static let keyCacheTime = 1.0
+    private static let keyCacheSeconds = 1.0
     /// A JWT works for at most this many seconds after its signing key has left the key set.
-    private static let jwtCacheTime = 60.0
+    private static let jwtCacheSeconds = 60.0
     private static let maxCached = 10_000
     /// The clocks of issuer and gateway may differ by this many seconds.
-    private static let leeway = 60.0
+    private static let leewaySeconds = 60.0
     /// Revoked and wrong keys get the same response, so that it does not reveal which IDs exist.
     private static let unknownKey = Problem(.unauthenticated, "the API key is unknown or revoked; ask for a new key")
 
@@ -77,7 +77,7 @@ final class Authenticator: Sendable {
     private static func bearerToken(_ header: String) -> String? {
         let scheme = "bearer ".utf8
         let lowercaseBit: UInt8 = 0x20
-        guard header.utf8.starts(with: scheme, by: { $0 | lowercaseBit == $1 }) else { return nil }
+        guard header.utf8.starts(with: scheme, by: { ($0 | lowercaseBit) == $1 }) else { return nil }
         let token = header.utf8.dropFirst(scheme.count).drop { $0 == UInt8(ascii: " ") }
         return String(decoding: token, as: UTF8.self)
     }
@@ -92,7 +92,7 @@ final class Authenticator: Sendable {
                 "the API key \(id) belongs to \(key.client), which is not in gateway.clients"
             )
         }
-        return Verdict(client: client, validUntil: min(expiry, now + Self.keyCacheTime))
+        return Verdict(client: client, validUntil: min(expiry, now + Self.keyCacheSeconds))
     }
 
     private func check(
@@ -117,7 +117,8 @@ final class Authenticator: Sendable {
         if let reason = claims.problem(issuer: jwt.trust.issuer, audience: jwt.trust.audience, now: now) {
             throw invalid(reason)
         }
-        guard let expiry = claims.number("exp"), expiry - now <= jwt.maxLifetime.secondsValue + Self.leeway else {
+        let maxLifetimeSeconds = jwt.maxLifetime.secondsValue + Self.leewaySeconds
+        guard let expiry = claims.number("exp"), expiry - now <= maxLifetimeSeconds else {
             throw invalid(
                 "it is valid for more than \(jwt.maxLifetime.settingText); issue shorter-lived tokens, or raise "
                     + "gateway.jwt.max_lifetime"
@@ -128,6 +129,6 @@ final class Authenticator: Sendable {
         guard let client = settings.subjects[subject] else {
             throw invalid("no client lists \"\(subject.prefix(200))\" in its subjects")
         }
-        return Verdict(client: client, validUntil: min(expiry, now + Self.jwtCacheTime))
+        return Verdict(client: client, validUntil: min(expiry, now + Self.jwtCacheSeconds))
     }
 }

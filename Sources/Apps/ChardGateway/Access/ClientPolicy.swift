@@ -20,6 +20,10 @@ struct ClientPolicy: Sendable {
     /// For each built-in task that uses a session, the number of positional arguments that come before the session's
     /// ID.
     private static let maxPositional = ["ai.inference.chat": 8]
+    /// The lengths in bytes of the spellings of `tenantKey` and `sessionKey`, from `tenantID` to `session_id`.
+    private static let spellingLengths = 8...10
+    /// How much of a name that the client has sent is repeated in an error.
+    private static let maxShownCharacters = 200
 
     private let client: String
     private let tasks: [GlobPattern]
@@ -90,13 +94,13 @@ struct ClientPolicy: Sendable {
 
     func authorize(process: String) throws(Problem) {
         guard allows(process: process) else {
-            throw denial("start the process", process, setting: ConfigKeys.Clients.processes)
+            throw denial(to: "start the process", named: process, setting: ConfigKeys.Clients.processes)
         }
     }
 
     func authorize(session: String) throws(Problem) {
         guard allows(session: session) else {
-            throw denial("use the session", session, setting: ConfigKeys.Clients.sessions)
+            throw denial(to: "use the session", named: session, setting: ConfigKeys.Clients.sessions)
         }
     }
 
@@ -112,12 +116,12 @@ struct ClientPolicy: Sendable {
     /// - Parameter named: The tenant that the request names beside the arguments.
     func authorize(_ call: inout TaskCall, tenant named: CeleryValue? = nil) throws(Problem) {
         let keys = ConfigKeys.Clients.self
-        guard allows(task: call.name) else { throw denial("send the task", call.name, setting: keys.tasks) }
+        guard allows(task: call.name) else { throw denial(to: "send the task", named: call.name, setting: keys.tasks) }
         if let queue = call.options.queue, !allows(queue: queue) {
-            throw denial("choose the queue", queue, setting: keys.queues)
+            throw denial(to: "choose the queue", named: queue, setting: keys.queues)
         }
         if let name = call.options.headers.keys.first(where: { !headers.contains($0) }) {
-            throw denial("set the header", name, setting: keys.headers)
+            throw denial(to: "set the header", named: name, setting: keys.headers)
         }
         if let maxArguments = Self.maxPositional[call.name], call.args.count > maxArguments {
             throw Problem(
@@ -152,7 +156,11 @@ struct ClientPolicy: Sendable {
         case .anyone: return value
         case .only(let own) where text == AgentID.text(own): return own
         case .only, .nobody:
-            throw denial("act for the tenant", text ?? value.pythonTypeName, setting: ConfigKeys.Clients.tenant)
+            throw denial(
+                to: "act for the tenant",
+                named: text ?? value.pythonTypeName,
+                setting: ConfigKeys.Clients.tenant
+            )
         }
     }
 
@@ -173,7 +181,7 @@ struct ClientPolicy: Sendable {
     /// Whether an argument's name is a spelling of `tenant_id` or `session_id`. Comparing the length first is cheaper
     /// than normalizing every name.
     private static func isSpelling(_ name: String, of key: String) -> Bool {
-        (8...10).contains(name.utf8.count) && NamePattern.normal(name.utf8).elementsEqual(key.utf8)
+        spellingLengths.contains(name.utf8.count) && NamePattern.normal(name.utf8).elementsEqual(key.utf8)
     }
 
     /// Puts the tenant into the task's headers, and for a tenant task also into its keyword arguments.
@@ -188,7 +196,7 @@ struct ClientPolicy: Sendable {
         guard isTenantTask else { return }
         if tenant != .anyone {
             guard tenantID != nil else {
-                throw denial("send the tenant task", call.name, setting: ConfigKeys.Clients.tenant)
+                throw denial(to: "send the tenant task", named: call.name, setting: ConfigKeys.Clients.tenant)
             }
             // The gateway does not know which positional argument is the tenant.
             guard call.args.isEmpty else {
@@ -201,8 +209,8 @@ struct ClientPolicy: Sendable {
         if let tenantID { call.kwargs[Self.tenantKey] = tenantID }
     }
 
-    private func denial(_ action: String, _ subject: String, setting key: ConfigKey) -> Problem {
-        let shown = String(String.UnicodeScalarView(subject.unicodeScalars.prefix(200)))
+    private func denial(to action: String, named subject: String, setting key: ConfigKey) -> Problem {
+        let shown = String(String.UnicodeScalarView(subject.unicodeScalars.prefix(Self.maxShownCharacters)))
         return Problem(
             .forbidden,
             "\(client) may not \(action) \"\(shown)\"; an operator can change gateway.clients.\(client).\(key.name)"

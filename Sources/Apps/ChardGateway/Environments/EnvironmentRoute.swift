@@ -63,8 +63,8 @@ struct EnvironmentRoute: Sendable {
         tasks = reader.has(Keys.tasks) ? patterns : nil
 
         let emptyList = "is empty, so the route matches nothing; remove the key to match all"
-        if clients?.isEmpty == true { reader.problem(emptyList, Keys.clients) }
-        if tasks?.isEmpty == true { reader.problem(emptyList, Keys.tasks) }
+        if let clients, clients.isEmpty { reader.problem(emptyList, Keys.clients) }
+        if let tasks, tasks.isEmpty { reader.problem(emptyList, Keys.tasks) }
 
         minTaskPriority = reader.integer(Keys.minTaskPriority, in: 1...255)
         weight = reader.number(Keys.weight, in: 0...100) ?? 100

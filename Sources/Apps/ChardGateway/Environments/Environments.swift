@@ -47,11 +47,14 @@ final class Environments: GatewayPart {
     func route(_ submission: TaskSubmission, of request: GatewayRequest) throws -> GatewayEnvironment {
         if routing.routes.isEmpty, submission.environment == nil { return home }
         let work = RoutingSettings.Work(submission.call, client: request.client.name)
-        guard let requested = submission.environment else {
-            let chosen = routing.choose(work, roll: .random(in: 0..<100)) { request.gateway.tasks.isAvailable($0) }
-            return chosen.flatMap { self[$0] } ?? home
-        }
+        if let requested = submission.environment { return try environment(requested: requested, for: work) }
 
+        let chosen = routing.choose(work, roll: .random(in: 0..<100)) { request.gateway.tasks.isAvailable($0) }
+        return chosen.flatMap { self[$0] } ?? home
+    }
+
+    /// The environment that a client has asked for, if a route gives it that environment for this work.
+    private func environment(requested: String, for work: RoutingSettings.Work) throws(Problem) -> GatewayEnvironment {
         let name = requested == RoutingSettings.ownName ? home.name : requested
         // An unknown name gets the same response, so that a client cannot list the environments.
         guard let environment = self[name], routing.allows(name, for: work, own: home.name) else {
@@ -106,10 +109,13 @@ extension WorkerConfiguration {
 
 extension RoutingSettings.Work {
     init(_ call: TaskCall, client: String) {
-        func names(_ key: String) -> Bool { (call.options.headers[key] ?? call.kwargs[key] ?? .null) != .null }
+        func hasValue(for key: String) -> Bool {
+            guard let value = call.options.headers[key] ?? call.kwargs[key] else { return false }
+            return value != .null
+        }
 
-        let hasState =
-            call.options.agentID != nil || call.options.sessionID != nil || names("session_id") || names("agent_id")
+        let hasStateOption = call.options.agentID != nil || call.options.sessionID != nil
+        let hasState = hasStateOption || hasValue(for: "session_id") || hasValue(for: "agent_id")
         self.init(client: client, task: call.name, priority: Int(call.options.priority), hasState: hasState)
     }
 }

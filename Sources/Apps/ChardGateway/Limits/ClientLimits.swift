@@ -10,7 +10,7 @@ struct ClientLimits: Sendable {
     let maxInFlight: Int?
     /// How long after it is due a task without a result still counts as in flight.
     let inFlightTimeout: Duration
-    /// The limits as `count_usage.lua` reads them, with 0 for no limit. Empty if there is none at all.
+    /// `RATE BURST QUOTA MAX_IN_FLIGHT` for `count_usage.lua`, with 0 for no limit. Empty if there is none at all.
     let argument: String
 
     init(reading reader: SettingsReader) {
@@ -31,6 +31,9 @@ struct ClientLimits: Sendable {
         let isUnlimited = rate == nil && quota == nil && maxInFlight == nil
         argument = isUnlimited ? "" : "\(rate?.perSecond ?? 0) \(burst) \(quota ?? 0) \(maxInFlight ?? 0)"
     }
+
+    /// An `argument` that has a quota and no other limit.
+    static func scriptArgument(quota: Int) -> String { "0 0 \(quota) 0" }
 
     private static func rate(reading reader: SettingsReader) -> RateLimit? {
         let key = ConfigKeys.Clients.rate

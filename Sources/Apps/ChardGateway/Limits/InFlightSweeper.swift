@@ -18,6 +18,11 @@ actor InFlightSweeper {
     private static let pausePerTask = Duration.microseconds(20)
     /// A request is denied at once rather than wait longer than this for the next sweep.
     private static let maxWait = Duration.milliseconds(250)
+    private static let tasksPerScan = 1000
+    /// The cursor with which a scan of Redis starts and ends.
+    private static let initialCursor = "0"
+    /// A result can be large, and this many bytes at its start usually contain the state.
+    private static let headBytes = 32
 
     private let redis: RedisClient
     /// The Redis key of the hash of the client's tasks in flight.
@@ -62,25 +67,31 @@ actor InFlightSweeper {
     ///
     /// - Returns: The number of tasks that remain in flight.
     private func releaseAll(backends: Backends, inApp: AppStates) async throws -> Int {
-        var cursor = "0"
+        var cursor = Self.initialCursor
         var remaining = 0
         repeat {
-            let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
-            cursor = reply.first?.text ?? "0"
-            let idsAndEntries = reply.last?.array ?? []
-            let tasks = stride(from: 1, to: idsAndEntries.count, by: 2).map { index in
-                InFlightTask(id: idsAndEntries[index - 1].text ?? "", entry: idsAndEntries[index].text ?? "")
-            }
-
-            for (environment, tasks) in Dictionary(grouping: tasks, by: \.environment) {
+            let page = try await scan(from: cursor)
+            cursor = page.nextCursor
+            for (environment, tasks) in Dictionary(grouping: page.tasks, by: \.environment) {
                 let celery = backends(environment)
                 let progressInApp = try await inApp(environment, tasks.map(\.id))
                 let ids = try await releasableIDs(of: tasks, in: celery, progressInApp: progressInApp)
                 remaining += tasks.count - ids.count
                 if !ids.isEmpty { _ = try await redis.send(RedisCommand("HDEL", key: key, arguments: ids)) }
             }
-        } while cursor != "0"
+        } while cursor != Self.initialCursor
         return remaining
+    }
+
+    /// Reads one page of the hash.
+    private func scan(from cursor: String) async throws -> (tasks: [InFlightTask], nextCursor: String) {
+        let reply =
+            try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", Self.tasksPerScan)).array ?? []
+        let idsAndEntries = reply.last?.array ?? []
+        let tasks = stride(from: 1, to: idsAndEntries.count, by: 2).map { index in
+            InFlightTask(id: idsAndEntries[index - 1].text ?? "", entry: idsAndEntries[index].text ?? "")
+        }
+        return (tasks: tasks, nextCursor: reply.first?.text ?? Self.initialCursor)
     }
 
     /// The IDs of the tasks that no longer count. That is all of them if their environment was removed.
@@ -96,24 +107,25 @@ actor InFlightSweeper {
         if let progressInApp {
             progress = progressInApp
         } else {
-            progress = try await Self.progress(of: tasks, in: celery, results: results)
+            progress = try await Self.readProgress(of: tasks, in: celery, results: results)
         }
         let purgeTimeByQueue = try await purgeTimes
 
-        let now = Int(clock.wallTime / 1000)
+        let nowMilliseconds = Int(clock.wallTime / 1000)
         return zip(tasks, progress).compactMap { task, progress in
-            task.isOver(progress, purged: purgeTimeByQueue[task.queue], timeout: timeout, now: now) ? task.id : nil
+            let purged = purgeTimeByQueue[task.queue]
+            return task.isOver(progress, purged: purged, timeout: timeout, now: nowMilliseconds) ? task.id : nil
         }
     }
 
-    private static func progress(
+    /// Reads the start of each task's result, and the whole result where the start does not show the state.
+    private static func readProgress(
         of tasks: [InFlightTask],
         in celery: Celery,
         results: RedisResults
     ) async throws -> [InFlightTask.Progress] {
-        // A result can be large, and its first 32 bytes usually contain the state.
         let heads = try await results.client.pipeline(
-            tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, 31) }
+            tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, headBytes - 1) }
         )
         let progressInHeads = heads.map { progress(head: $0.bytes ?? []) }
 

@@ -36,6 +36,7 @@ struct InFlightTask: Sendable, Hashable {
     /// - Parameter purged: The time of the last purge of the task's queue.
     func isOver(_ progress: Progress, purged: Int?, timeout: Duration, now: Int) -> Bool {
         if progress == .ended || due <= now - timeout.milliseconds { return true }
-        return progress == .unknown && due <= purged ?? .min
+        guard progress == .unknown, let purged else { return false }
+        return due <= purged
     }
 }

@@ -27,15 +27,19 @@ final class Limits: GatewayPart {
     func releaseEndedTasks(of client: GatewayClient, in gateway: Gateway) async throws -> Bool {
         guard let sweeper = sweepers[client.name] else { return false }
         let inApp: InFlightSweeper.AppStates = { environment, ids in
-            guard (try? gateway.tasks.backend(named: environment))?.states.needsApp == true else { return nil }
-            return try await gateway.tasks.views(of: ids, client: client.name).map { view in
-                guard let view, view.meta != nil else { return .unknown }
-                return view.hasEnded ? .ended : .running
+            guard let backend = try? gateway.tasks.backend(named: environment), backend.states.needsApp else {
+                return nil
             }
+            return try await gateway.tasks.views(of: ids, client: client.name).map(Self.progress)
         }
         return try await withDeadline(context.settings.timeout, "counting the tasks in flight", clock: context.clock) {
             try await sweeper.sweep(inApp: inApp) { gateway.environments[$0]?.celery }
         }
+    }
+
+    private static func progress(of view: TaskView?) -> InFlightTask.Progress {
+        guard let view, view.meta != nil else { return .unknown }
+        return view.hasEnded ? .ended : .running
     }
 
     /// Counts an authenticated request that sends no task against the rate, and throws if it exceeds the rate.
@@ -45,17 +49,19 @@ final class Limits: GatewayPart {
     }
 
     /// Counts a durable process against the quota. Its request has been counted against the rate already.
-    func start(by client: GatewayClient) async throws {
+    func countStart(by client: GatewayClient) async throws {
         guard let quota = client.limits.quota else { return }
-        try await count(with: GatewayScripts.countProcess, limits: "0 0 \(quota) 0", for: client)
+        let limits = ClientLimits.scriptArgument(quota: quota)
+        try await count(with: GatewayScripts.countProcess, limits: limits, for: client)
     }
 
-    /// Undoes `start(by:)` for a process that was not started. If this fails, the client only loses one unit of quota.
+    /// Undoes `countStart(by:)` for a process that was not started. A failure only costs the client one unit of quota.
     func refundStart(by client: GatewayClient) async {
         guard client.limits.quota != nil else { return }
         _ = try? await context.redis.evaluate(GatewayScripts.refundProcess, keys: [context.prefix(of: client.name)])
     }
 
+    /// Runs a script that counts usage, and throws if it replies with the exceeded limit and the time until a retry.
     private func count(with script: RedisScript, limits: String, for client: GatewayClient) async throws {
         let reply = try await context.redis.evaluate(
             script,

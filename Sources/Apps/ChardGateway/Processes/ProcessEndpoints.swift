@@ -99,17 +99,7 @@ enum ProcessEndpoints {
         if first.summary.status.isOver, lastEventID == first.eventID { return Reply(204) }
 
         return Reply(events: { stream in
-            var changes = processes.watch.changes(after: first.summary).makeAsyncIterator()
-            var details = first
-            var sentEventID = lastEventID
-            while true {
-                if details.eventID != sentEventID {
-                    try await stream.send("state", ProcessResource.full(details), id: details.eventID)
-                    sentEventID = details.eventID
-                }
-                guard !details.summary.status.isOver, await changes.next() != nil else { return }
-                details = try await processes.require(first.summary.id)
-            }
+            try await sendChanges(from: first, after: lastEventID, in: processes, to: stream)
         })
     }
 
@@ -189,6 +179,26 @@ enum ProcessEndpoints {
         try await perform(request) { details in
             let reason = request.parameters["reason"]?.stringValue
             return details.summary.status == .cancelled ? nil : .cancel(by: request.actor, reason: reason)
+        }
+    }
+
+    /// Sends each state of a process that the client does not have yet, until the process ends or is deleted.
+    private static func sendChanges(
+        from first: ProcessDetails,
+        after lastEventID: String,
+        in processes: ClientProcesses,
+        to stream: EventStream
+    ) async throws {
+        var changes = processes.watch.changes(after: first.summary).makeAsyncIterator()
+        var details = first
+        var sentEventID = lastEventID
+        while true {
+            if details.eventID != sentEventID {
+                try await stream.send("state", ProcessResource.full(details), id: details.eventID)
+                sentEventID = details.eventID
+            }
+            guard !details.summary.status.isOver, await changes.next() != nil else { return }
+            details = try await processes.require(first.summary.id)
         }
     }
 

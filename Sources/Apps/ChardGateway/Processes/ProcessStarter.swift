@@ -27,16 +27,7 @@ struct ProcessStarter: Sendable {
         try client.policy.authorize(input: &input)
 
         process = ProcessStart(name, input: input.mapValue ?? [:], project: client.processAccess.project)
-        if let text = body["version"]?.stringValue {
-            process.version = VersionRange(text)
-            guard process.version != nil else {
-                throw Problem(
-                    .invalid,
-                    "version must be a version or a range, such as 2.1.0 or ^2",
-                    pointer: "/version"
-                )
-            }
-        }
+        if let text = body["version"]?.stringValue { process.version = try Self.versionRange(text) }
 
         webhook = body["webhook"]?.stringValue
         if let webhook { try request.gateway.webhooks.check(webhook, of: request) }
@@ -45,42 +36,61 @@ struct ProcessStarter: Sendable {
         self.request = request
     }
 
+    private static func versionRange(_ text: String) throws(Problem) -> VersionRange {
+        guard let range = VersionRange(text) else {
+            throw Problem(.invalid, "version must be a version or a range, such as 2.1.0 or ^2", pointer: "/version")
+        }
+        return range
+    }
+
     /// Starts the process, or returns the one that an earlier request with the same idempotency key has started.
     func start() async throws -> ProcessDetails {
-        let gateway = request.gateway
-        let client = request.client
         if request.idempotencyKey != nil {
             if let existing = try await processes.details(id) {
-                // After `gateway.retention` Redis has forgotten the request, and the engine still compares the input.
-                try await submit()
-                try await claimKey()
+                try await verifyRepeat()
                 return existing
             }
             try await claimKey()
         }
 
-        do {
-            try await gateway.limits.start(by: client)
-        } catch let denial as Problem {
-            await forgetKey()
-            throw denial
-        }
-
+        try await chargeQuota()
         do {
             // The webhook is stored first, so that no process exists without it.
-            if let webhook { try await gateway.webhooks.queue(of: client).register([(subject, webhook)]) }
+            if let webhook { try await webhookQueue.register([(subject, webhook)]) }
             try await submit()
         } catch {
-            await gateway.limits.refundStart(by: client)
-            if (error as? Problem)?.kind == .invalid {
-                _ = try? await gateway.webhooks.queue(of: client).drop([subject], olderThan: .zero)
-                await forgetKey()
-            }
+            await undoStart(after: error)
             throw error
         }
         return try await processes.require(id)
     }
 
+    /// Throws unless this request equals the one that has started the existing process.
+    private func verifyRepeat() async throws {
+        // After `gateway.retention` Redis has forgotten the request, and the engine still compares the input.
+        try await submit()
+        try await claimKey()
+    }
+
+    private func chargeQuota() async throws {
+        do {
+            try await request.gateway.limits.countStart(by: request.client)
+        } catch let denial as Problem {
+            await forgetKey()
+            throw denial
+        }
+    }
+
+    /// Refunds the quota. The webhook and the key are removed only after a rejection, because after any other error the
+    /// process may exist.
+    private func undoStart(after error: any Error) async {
+        await request.gateway.limits.refundStart(by: request.client)
+        guard let problem = error as? Problem, problem.kind == .invalid else { return }
+        _ = try? await webhookQueue.drop([subject], olderThan: .zero)
+        await forgetKey()
+    }
+
+    private var webhookQueue: WebhookQueue { request.gateway.webhooks.queue(of: request.client) }
     private var subject: WebhookSubject { WebhookSubject(.process, id) }
     private var redisKey: String { request.gateway.context.prefix(of: request.client.name) + "process-key:\(id)" }
 

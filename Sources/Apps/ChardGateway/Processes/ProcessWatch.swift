@@ -16,6 +16,31 @@ final class ProcessWatch: Sendable {
         var watchers: [Int: Watcher] = [:]
         var lastWatcherID = 0
         var isPolling = false
+
+        /// Adds a watcher. If no task is polling yet, the caller must start one.
+        mutating func add(_ watcher: Watcher) -> (watcherID: Int, mustStartPolling: Bool) {
+            lastWatcherID += 1
+            watchers[lastWatcherID] = watcher
+            let wasPolling = exchange(&isPolling, with: true)
+            return (watcherID: lastWatcherID, mustStartPolling: !wasPolling)
+        }
+
+        /// Returns the watchers for the next round. If there are none, the polling task must end.
+        mutating func beginRound() -> [Int: Watcher] {
+            isPolling = !watchers.isEmpty
+            return watchers
+        }
+    }
+
+    /// The delays before a round.
+    private enum Interval {
+        static let first = Duration.milliseconds(20)
+        static let shortest = Duration.milliseconds(100)
+        static let longest = Duration.seconds(2)
+        static let afterFailure = Duration.seconds(1)
+
+        /// Waiting five times as long as the query took leaves most of the database's time to other readers.
+        static func after(queryOf duration: Duration) -> Duration { max(shortest, min(duration * 5, longest)) }
     }
 
     private let engine: ProcessEngine
@@ -29,45 +54,32 @@ final class ProcessWatch: Sendable {
             of: ProcessSummary.self,
             bufferingPolicy: .bufferingNewest(1)
         )
-        let (watcherID, wasPolling) = state.withLock { state in
-            state.lastWatcherID += 1
-            state.watchers[state.lastWatcherID] = Watcher(
-                process: summary.id,
-                seen: summary,
-                continuation: continuation
-            )
-            defer { state.isPolling = true }
-            return (state.lastWatcherID, state.isPolling)
-        }
+        let watcher = Watcher(process: summary.id, seen: summary, continuation: continuation)
+        let (watcherID, mustStartPolling) = state.withLock { $0.add(watcher) }
         continuation.onTermination = { _ in
             _ = self.state.withLock { $0.watchers.removeValue(forKey: watcherID) }
         }
-        if !wasPolling { Task { await poll() } }
+        if mustStartPolling { Task { await poll() } }
         return stream
     }
 
     /// Reads all watched processes repeatedly, until no watcher is left.
     private func poll() async {
-        var interval = Duration.milliseconds(20)
+        var interval = Interval.first
         while true {
             try? await Task.sleep(for: interval)
-            let watchers = state.withLock { state in
-                state.isPolling = !state.watchers.isEmpty
-                return state.watchers
-            }
+            let watchers = state.withLock { $0.beginRound() }
             guard !watchers.isEmpty else { return }
 
             let start = ContinuousClock.now
             let processIDs = Array(Set(watchers.values.map(\.process)))
             guard let summaries = try? await engine.summaries(of: processIDs) else {
                 // Watchers keep waiting during an outage of the database.
-                interval = .seconds(1)
+                interval = Interval.afterFailure
                 continue
             }
             notify(watchers, of: summaries)
-
-            // Waiting five times as long as the query took leaves most of the database's time to other readers.
-            interval = max(.milliseconds(100), min(start.duration(to: .now) * 5, .seconds(2)))
+            interval = Interval.after(queryOf: start.duration(to: .now))
         }
     }
 

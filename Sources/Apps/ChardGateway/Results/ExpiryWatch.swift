@@ -8,6 +8,11 @@ import ChardServices
 /// IDs, whose scores are the times of their next checks.
 struct ExpiryWatch: Sendable {
     private static let batchSize = 200
+    /// A task is checked this often within the lifetime of a result.
+    private static let checksPerLifetime = 4
+    private static let minCheckInterval = Duration.milliseconds(100)
+    /// The longest pause between two searches for checks that are due.
+    private static let maxPause = Duration.seconds(5)
 
     let context: GatewayContext
     /// The shortest time for which a result is kept, if it is known.
@@ -16,7 +21,7 @@ struct ExpiryWatch: Sendable {
     /// The time between two checks of a task, or nil if results outlast the retention.
     private var interval: Duration? {
         guard let lifetime = resultLifetime(), lifetime < context.settings.retention else { return nil }
-        return max(lifetime / 4, .milliseconds(100))
+        return max(lifetime / Self.checksPerLifetime, Self.minCheckInterval)
     }
 
     /// Schedules the first check of new tasks.
@@ -41,7 +46,7 @@ struct ExpiryWatch: Sendable {
             for client in context.settings.clientNames {
                 if try await check(client, every: interval, in: gateway) { hasMore = true }
             }
-            return hasMore ? .zero : min(interval, .seconds(5))
+            return hasMore ? .zero : min(interval, Self.maxPause)
         }.run()
     }
 
@@ -59,7 +64,11 @@ struct ExpiryWatch: Sendable {
 
         // Reading a task stores its final state in the ledger.
         let views = try await gateway.tasks.views(of: ids, client: client)
-        let finishedIDs = zip(ids, views).compactMap { id, view in view?.hasEnded == false ? nil : id }
+        let finishedIDs = zip(ids, views).compactMap { id, view -> String? in
+            // A task without a view is forgotten, and needs no further check either.
+            guard let view else { return id }
+            return view.hasEnded ? id : nil
+        }
         if !finishedIDs.isEmpty {
             _ = try await context.redis.send(RedisCommand("ZREM", key: key(client), arguments: finishedIDs))
         }

@@ -4,6 +4,12 @@ import ChardRedis
 /// How a worker stores results, as far as its replies to `report` and `conf` show. Those replies mask secrets and key
 /// prefixes.
 struct WorkerResultSettings: Sendable {
+    /// The URL of a result backend in Redis contains one of these.
+    private static let redisURLParts = ["redis", "sentinel", "valkey", "socket", "unix"]
+    private static let unreadableSerializers = ["pickle", "msgpack", "yaml"]
+    /// A longer lifetime of results counts as unlimited.
+    private static let maxLifetimeSeconds = 1e9
+
     /// The URL of the worker's result backend.
     private let backend: String?
     /// The worker's Celery settings by their current names, or nil if it did not report them.
@@ -33,23 +39,25 @@ struct WorkerResultSettings: Sendable {
     /// - Parameter hasSeenResults: Whether the gateway has read a result of this worker's tasks. The key prefixes must
     ///   then be equal, although the worker masks its prefix.
     func obstacle(for own: ResultBackendSettings, hasSeenResults: Bool) -> String? {
-        if let backend {
-            guard ["redis", "sentinel", "valkey", "socket", "unix"].contains(where: backend.contains) else {
-                return "does not store results in Redis"
-            }
-            if let database = Self.database(in: backend), let ownDatabase = own.url?.database, database != ownDatabase {
-                return "stores results in the Redis database \(database), not in \(ownDatabase)"
-            }
-        }
+        backendObstacle(for: own) ?? serializerObstacle ?? (hasSeenResults ? nil : keyPrefixObstacle(for: own))
+    }
 
-        guard let settings else { return nil }
-        let unreadableSerializers = ["pickle", "msgpack", "yaml"]
-        if let serializer = settings["result_serializer"]?.stringValue, unreadableSerializers.contains(serializer) {
-            return "has the result_serializer \(serializer)"
-        }
+    private func backendObstacle(for own: ResultBackendSettings) -> String? {
+        guard let backend else { return nil }
+        guard Self.redisURLParts.contains(where: backend.contains) else { return "does not store results in Redis" }
 
+        guard let database = Self.database(in: backend), let ownDatabase = own.url?.database else { return nil }
+        return database == ownDatabase ? nil : "stores results in the Redis database \(database), not in \(ownDatabase)"
+    }
+
+    private var serializerObstacle: String? {
+        guard let serializer = settings?["result_serializer"]?.stringValue else { return nil }
+        return Self.unreadableSerializers.contains(serializer) ? "has the result_serializer \(serializer)" : nil
+    }
+
+    private func keyPrefixObstacle(for own: ResultBackendSettings) -> String? {
         // An environment adds a prefix that only some workers show.
-        guard !hasSeenResults, own.environmentPrefix.isEmpty else { return nil }
+        guard let settings, own.environmentPrefix.isEmpty else { return nil }
         let workerHasPrefix = settings["result_backend_transport_options"]?["global_keyprefix"] != nil
         let gatewayHasPrefix = !own.keyPrefix.isEmpty
         guard workerHasPrefix != gatewayHasPrefix else { return nil }
@@ -64,13 +72,18 @@ struct WorkerResultSettings: Sendable {
 
     /// A setting with which `chard -A` keeps its revocations apart from those of a gateway without `-A`.
     var separatingSetting: String? {
-        ["result_compression", "result_failure_expires"].first { settings?[$0]?.isNull == false }
+        ["result_compression", "result_failure_expires"].first(where: isSet)
+    }
+
+    private func isSet(_ name: String) -> Bool {
+        guard let value = settings?[name] else { return false }
+        return !value.isNull
     }
 
     /// The shortest time for which the worker keeps a final state, if it differs from Celery's default.
     var resultLifetime: Duration? {
         let lifetimes = ["result_expires", "result_failure_expires"].compactMap { settings?[$0].flatMap(Self.seconds) }
-        let shortest = lifetimes.filter { 0 < $0 && $0 < 1e9 }.min()
+        let shortest = lifetimes.filter { 0 < $0 && $0 < Self.maxLifetimeSeconds }.min()
         return shortest.map { .seconds($0) }
     }
 

@@ -15,8 +15,54 @@ final class WorkerSurvey: Sendable {
         var logged: Set<String> = []
         var resultLifetime: Duration?
         /// When a result of each task was last read.
-        var seen: [String: MonotonicTime] = [:]
-        var nextSurvey = MonotonicTime(nanoseconds: 0)
+        var lastResultAt: [String: MonotonicTime] = [:]
+        var schedule = Schedule.due(MonotonicTime(nanoseconds: 0))
+
+        /// Marks a survey as running if one is due, and returns whether it has done so.
+        mutating func beginSurveyIfDue() -> Bool {
+            guard case .due(let time) = schedule, time <= .now else { return false }
+            schedule = .running
+            return true
+        }
+
+        /// Replaces the findings with those about these workers.
+        ///
+        /// - Returns: The messages that have not been logged yet.
+        mutating func record(_ workers: [Worker], ownBackend: ResultBackendSettings) -> [String] {
+            var messageByCause: OrderedDictionary<String, String> = [:]
+            findings = []
+            hidden = []
+            for worker in workers {
+                let hasSeenResults = worker.tasks.contains(where: hasRecentResult)
+                if let obstacle = worker.settings.obstacle(for: ownBackend, hasSeenResults: hasSeenResults) {
+                    hidden.formUnion(worker.tasks)
+                    guard messageByCause[obstacle] == nil else { continue }
+                    let finding = "cannot read the results of \(worker.name), which \(obstacle); \(advice)"
+                    findings.append(finding)
+                    messageByCause[obstacle] = finding
+                } else if let setting = worker.settings.separatingSetting, messageByCause[setting] == nil {
+                    messageByCause[setting] =
+                        "\(worker.name) has \(setting), so it can miss a cancel while it is not running; \(advice)"
+                }
+            }
+            resultLifetime = workers.compactMap(\.settings.resultLifetime).min()
+
+            let newMessages = messageByCause.filter { !logged.contains($0.key) }.map(\.value)
+            logged = Set(messageByCause.keys)
+            return newMessages
+        }
+
+        private func hasRecentResult(of task: String) -> Bool {
+            guard let readAt = lastResultAt[task] else { return false }
+            return .now < readAt.advanced(by: recentResultAge)
+        }
+    }
+
+    /// When the next survey may start.
+    private enum Schedule {
+        case due(MonotonicTime)
+        /// A survey is in progress, and its end sets the time of the next.
+        case running
     }
 
     /// A worker that has registered a task that some client may send.
@@ -26,9 +72,13 @@ final class WorkerSurvey: Sendable {
         let settings: WorkerResultSettings
     }
 
-    private static let maxSeenTasks = 10_000
+    private static let maxTrackedTasks = 10_000
     /// A result that was read within this time shows that the gateway can see the results of its task.
-    private static let seenLifetime = Duration.seconds(300)
+    private static let recentResultAge = Duration.seconds(300)
+    private static let intervalAfterReplies = Duration.seconds(30)
+    /// Workers may be starting, so a survey without replies is repeated sooner.
+    private static let intervalWithoutReplies = Duration.seconds(2)
+    private static let replyTimeout = Duration.seconds(3)
     private static let advice = "start the gateway as chard -A APP gateway"
 
     private let celery: Celery
@@ -50,26 +100,26 @@ final class WorkerSurvey: Sendable {
     /// Records that the gateway has read a result of this task.
     func noteResult(of task: String) {
         state.withLock { state in
-            if state.seen.count < Self.maxSeenTasks || state.seen[task] != nil { state.seen[task] = .now }
+            if state.lastResultAt.count < Self.maxTrackedTasks || state.lastResultAt[task] != nil {
+                state.lastResultAt[task] = .now
+            }
         }
     }
 
     /// Starts a survey, unless one is in progress or has just ended.
     func refresh() {
-        let isDue = state.withLock { state in
-            guard state.nextSurvey <= .now else { return false }
-            state.nextSurvey = .distantFuture
-            return true
-        }
-        guard isDue else { return }
+        guard state.withLock({ $0.beginSurveyIfDue() }) else { return }
         Task {
-            let hasReplies = await survey()
-            state.withLock { $0.nextSurvey = MonotonicTime.now.advanced(by: .seconds(hasReplies ? 30 : 2)) }
+            let workers = await askWorkers()
+            if !workers.isEmpty { record(workers) }
+
+            let interval = workers.isEmpty ? Self.intervalWithoutReplies : Self.intervalAfterReplies
+            state.withLock { $0.schedule = .due(MonotonicTime.now.advanced(by: interval)) }
         }
     }
 
-    /// - Returns: Whether a relevant worker has replied.
-    private func survey() async -> Bool {
+    /// Returns the workers that have replied, and that have a task which some client may send.
+    private func askWorkers() async -> [Worker] {
         async let registeredReplies = ask("registered")
         async let reportReplies = ask("report")
         async let confReplies = ask("conf")
@@ -84,49 +134,18 @@ final class WorkerSurvey: Sendable {
             guard !tasks.isEmpty, let report = reports[name], let conf = confs[name] else { continue }
             workers.append(Worker(name: name, tasks: tasks, settings: WorkerResultSettings(report: report, conf: conf)))
         }
-        guard !workers.isEmpty else { return false }
-
-        let messages = state.withLock { record(workers, in: &$0) }
-        for message in messages { celery.logger.warning("gateway: \(message)") }
-        return true
+        return workers
     }
 
-    /// Replaces the findings with those about these workers.
-    ///
-    /// - Returns: The messages that have not been logged yet.
-    private func record(_ workers: [Worker], in state: inout State) -> [String] {
-        var messageByCause: OrderedDictionary<String, String> = [:]
-        state.findings = []
-        state.hidden = []
-        let ownBackend = celery.configuration.resultBackend
-        for worker in workers {
-            let name = worker.name
-            let settings = worker.settings
-            let hasSeenResults = worker.tasks.contains { task in
-                guard let seenAt = state.seen[task] else { return false }
-                return .now < seenAt.advanced(by: Self.seenLifetime)
-            }
-
-            if let obstacle = settings.obstacle(for: ownBackend, hasSeenResults: hasSeenResults) {
-                state.hidden.formUnion(worker.tasks)
-                guard messageByCause[obstacle] == nil else { continue }
-                state.findings.append("cannot read the results of \(name), which \(obstacle); \(Self.advice)")
-                messageByCause[obstacle] = state.findings.last
-            } else if let setting = settings.separatingSetting, messageByCause[setting] == nil {
-                messageByCause[setting] =
-                    "\(name) has \(setting), so it can miss a cancel while it is not running; \(Self.advice)"
-            }
-        }
-        state.resultLifetime = workers.compactMap(\.settings.resultLifetime).min()
-
-        let newMessages = messageByCause.filter { !state.logged.contains($0.key) }.map(\.value)
-        state.logged = Set(messageByCause.keys)
-        return newMessages
+    /// Replaces the findings, and logs those that are new.
+    private func record(_ workers: [Worker]) {
+        let messages = state.withLock { $0.record(workers, ownBackend: celery.configuration.resultBackend) }
+        for message in messages { celery.logger.warning("gateway: \(message)") }
     }
 
     /// Broadcasts a remote control command, and returns the replies by worker.
     private func ask(_ command: String) async -> [String: CeleryValue] {
-        let replies = try? await celery.control.broadcast(command, ControlClient.Options(timeout: .seconds(3)))
+        let replies = try? await celery.control.broadcast(command, ControlClient.Options(timeout: Self.replyTimeout))
         return Dictionary((replies ?? []).map { ($0.node, $0.value) }) { first, _ in first }
     }
 }

@@ -18,6 +18,11 @@ import Synchronization
 /// took 119 µs of CPU time per request instead of 54 µs (medians of five interleaved runs on two busy cores). An idle
 /// connection took 18 KiB instead of 6.5 KiB.
 package final class GatewayServer: Sendable {
+    private static let maxEventLoops = 8
+    /// How many calls to the broker and Redis one request makes at most, each within `gateway.timeout`.
+    static let maxCallsPerRequest = 4
+    private static let drainPollInterval = Duration.milliseconds(10)
+
     private let gateway: Gateway
     private let status: GatewayHealth
     private let listener: HTTPListener
@@ -50,7 +55,8 @@ package final class GatewayServer: Sendable {
         try await gateway.tasks.start()
 
         // The loops get half of the cores, because the threads of the publisher and the Redis client are as busy.
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: min(max(1, System.coreCount / 2), 8))
+        let loopCount = min(max(1, System.coreCount / 2), Self.maxEventLoops)
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount)
         let responder = Responder(gateway, health: status)
         let sets = group.makeIterator().map { loop in
             ConnectionSet(on: loop, load: status.load, maxConnections: settings.maxConnections) { exchange in
@@ -132,14 +138,13 @@ package final class GatewayServer: Sendable {
         try? await channel.close()
         for set in sets { set.drain() }
 
-        // A request makes at most four calls to the broker and Redis.
-        let deadline = context.clock.now.advanced(by: context.settings.timeout * 4)
+        let deadline = context.clock.now.advanced(by: context.settings.timeout * Self.maxCallsPerRequest)
         while load.requests.load(ordering: .relaxed) + load.connections.load(ordering: .relaxed) > 0 {
             guard context.clock.now < deadline else {
                 let count = load.connections.load(ordering: .relaxed)
                 return context.logger.warning("gateway: closing \(count) connections that did not finish in time")
             }
-            try? await context.clock.sleep(for: .milliseconds(10))
+            try? await context.clock.sleep(for: Self.drainPollInterval)
         }
     }
 

@@ -77,6 +77,9 @@ final class HTTPConnection: ChannelDuplexHandler {
 
     init(in set: ConnectionSet) { self.set = set }
 
+    /// Whether a request is in progress and has been read completely, so that further input belongs to the next one.
+    private var hasCompleteRequest: Bool { request?.isComplete ?? false }
+
     // MARK: Reading
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -94,7 +97,7 @@ final class HTTPConnection: ChannelDuplexHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let part = unwrapInboundIn(data)
-        if request?.isComplete == true {
+        if hasCompleteRequest {
             backlog.append(part)
         } else {
             receive(part)
@@ -193,7 +196,7 @@ final class HTTPConnection: ChannelDuplexHandler {
         deliverBody()
         guard case .awaited = request?.bodyState else { return }
 
-        if let length = headers.first(name: "Content-Length"), Int(length) ?? .max > limit {
+        if let length = headers.first(name: "Content-Length"), (Int(length) ?? .max) > limit {
             return failBody(Self.tooLarge(limit))
         }
         if headers.first(name: "Expect")?.lowercased() == "100-continue" {
@@ -207,7 +210,7 @@ final class HTTPConnection: ChannelDuplexHandler {
     private func deliverBody() {
         guard case .awaited(let limit, let reader) = request?.bodyState, let body = request?.body else { return }
         guard body.count <= limit else { return failBody(Self.tooLarge(limit)) }
-        guard request?.isComplete == true else { return }
+        guard hasCompleteRequest else { return }
 
         request?.bodyState = .buffering
         request?.body = []
@@ -222,7 +225,7 @@ final class HTTPConnection: ChannelDuplexHandler {
             reader.resume(throwing: problem)
         case .buffering, .failed:
             // A complete body stays readable.
-            if request?.isComplete == false { discardBody(because: problem) }
+            if !hasCompleteRequest { discardBody(because: problem) }
         }
     }
 
@@ -248,9 +251,7 @@ final class HTTPConnection: ChannelDuplexHandler {
     /// Writes a whole response, or the headers of a stream.
     func begin(_ reply: Reply) {
         guard let context, let head = request?.head else { return }
-        let mustClose =
-            !head.isKeepAlive || head.version != .http1_1 || request?.isComplete == false || hasBrokenInput
-            || set.load.isStopping.load(ordering: .relaxed)
+        let mustClose = !canStayOpen(after: head)
         let responseHead = responseHead(of: reply, to: head, closesConnection: mustClose)
         request?.body = []
 
@@ -269,6 +270,13 @@ final class HTTPConnection: ChannelDuplexHandler {
             nextKeepAlive = context.eventLoop.now + Timeout.keepAlive
             context.writeAndFlush(wrapOutboundOut(.head(responseHead)), promise: nil)
         }
+    }
+
+    /// Whether the connection can serve another request after the current one.
+    private func canStayOpen(after head: HTTPRequestHead) -> Bool {
+        guard head.isKeepAlive, head.version == .http1_1 else { return false }
+        guard hasCompleteRequest, !hasBrokenInput else { return false }
+        return !set.load.isStopping.load(ordering: .relaxed)
     }
 
     private func responseHead(
@@ -326,7 +334,7 @@ final class HTTPConnection: ChannelDuplexHandler {
 
         request = nil
         deadline = context.eventLoop.now + Timeout.idle
-        while request?.isComplete != true, let part = backlog.popFirst() {
+        while !hasCompleteRequest, let part = backlog.popFirst() {
             receive(part)
         }
         resumeReading()

@@ -29,7 +29,7 @@ final class Responder: Sendable {
             try await exchange.send(reply, access: gateway.access)
         } catch {
             // The stream's status has been sent already, so the error can only be logged.
-            _ = problem(for: error, in: head)
+            report(error, in: head)
         }
     }
 
@@ -80,14 +80,14 @@ final class Responder: Sendable {
                 head: head,
                 client: client,
                 parameters: try endpoint.values(path: pathArguments, query: exchange.query, head: head),
-                body: try await body(of: exchange, schema: endpoint.body, client: client),
+                body: try await readBody(of: exchange, schema: endpoint.body, client: client),
                 waits: exchange.waits
             )
             // A request that sends tasks is counted by the script that records them.
             if endpoint.id != TaskEndpoints.createID { try await gateway.limits.admitRequest(by: client) }
             reply = try await endpoint.handler(request)
         } catch {
-            let problem = problem(for: error, in: head)
+            let problem = report(error, in: head)
             if Self.denialStatuses.contains(problem.kind.status) {
                 gateway.access.noteDenial(problem, of: head, client: authenticated)
             }
@@ -101,7 +101,7 @@ final class Responder: Sendable {
         return reply
     }
 
-    private func body(of exchange: Exchange, schema: Schema?, client: GatewayClient) async throws -> CeleryValue {
+    private func readBody(of exchange: Exchange, schema: Schema?, client: GatewayClient) async throws -> CeleryValue {
         guard let schema else { return .null }
         let bytes = try await exchange.body(limit: client.maxBodyBytes)
         return try RequestBody.parse(
@@ -112,8 +112,9 @@ final class Responder: Sendable {
         )
     }
 
-    /// The response to an error. It also logs the details that the response omits.
-    private func problem(for error: any Error, in head: RequestHead) -> Problem {
+    /// Logs what the client is not told about an error, and returns the response to it.
+    @discardableResult
+    private func report(_ error: any Error, in head: RequestHead) -> Problem {
         if let problem = Problem(converting: error) { return problem }
         if error is CancellationError { return Problem(.unavailable, "the request was interrupted; try again") }
         if let problem = Problem(outage: error) {

@@ -6,6 +6,7 @@ import Foundation
 enum SessionEndpoints {
     static let all = [create, get, put, delete, events]
 
+    private static let maxTTLSeconds = 365 * 86_400
     private static let idSchema = Schema.string(length: 1...200)
     private static let id = Parameter.path("id", "The ID of the session.", idSchema)
     private static let conditions = [
@@ -19,7 +20,7 @@ enum SessionEndpoints {
         .required("value", .any, "The data."),
         .optional(
             "ttl",
-            .integer(1...31_536_000),
+            .integer(1...maxTTLSeconds),
             "Seconds until it expires. Default and maximum: `state.session_ttl`."
         ),
     ]
@@ -74,7 +75,7 @@ enum SessionEndpoints {
         guard conditions.matches(session.version) else { throw mismatch }
         if conditions.excludes(session.version) {
             var reply = Reply(304)
-            reply.headers = [("ETag", "\"\(session.version)\"")]
+            reply.headers = [("ETag", entityTag(of: session.version))]
             return reply
         }
         return reply(200, id: request["id"], version: session.version, value: session.value)
@@ -97,7 +98,7 @@ enum SessionEndpoints {
         let version = try await withStore(session: id, of: request) { store in
             if conditions.isEmpty { return try await store.write(id, value, ttl: ttl) }
             return try await withCurrentVersion(id, in: store) { version in
-                guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
+                guard conditions.allowChange(of: version) else { throw mismatch }
                 guard let version else { return try await store.create(id, value, ttl: ttl) }
                 return try await store.write(id, value, ifVersion: version, ttl: ttl)
             }
@@ -120,7 +121,7 @@ enum SessionEndpoints {
             if conditions.isEmpty { return try await store.delete(id) }
             return try await withCurrentVersion(id, in: store) { version in
                 guard let version else { return false }
-                guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
+                guard conditions.allowChange(of: version) else { throw mismatch }
                 return try await store.delete(id, ifVersion: version)
             }
         }
@@ -224,9 +225,11 @@ enum SessionEndpoints {
 
     private static func reply(_ status: Int, id: String, version: Int, value: CeleryValue) -> Reply {
         var reply = Reply(status, resource(id: id, version: version, value: value))
-        reply.headers.append(("ETag", "\"\(version)\""))
+        reply.headers.append(("ETag", entityTag(of: version)))
         return reply
     }
+
+    private static func entityTag(of version: Int) -> String { "\"\(version)\"" }
 
     private static func pathSegment(_ id: String) -> String {
         id.addingPercentEncoding(withAllowedCharacters: .urlPathAllowed.subtracting(["/"])) ?? ""

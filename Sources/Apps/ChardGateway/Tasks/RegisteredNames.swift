@@ -18,7 +18,7 @@ final class RegisteredNames: Sendable {
         private var namesWithoutQueue: Set<String> = []
 
         /// Whether a worker of the queue has reported the name.
-        func confirms(_ name: String, in queue: String) -> Bool { namesByQueue[queue]?.contains(name) == true }
+        func confirms(_ name: String, in queue: String) -> Bool { namesByQueue[queue]?.contains(name) ?? false }
 
         /// Whether the queue has workers, and none of them can have registered the name.
         func refutes(_ name: String, in queue: String) -> Bool {
@@ -62,6 +62,14 @@ final class RegisteredNames: Sendable {
         func tolerates(_ name: String, in queue: String) -> Bool {
             (evidence.names.contains(name) || tolerated.contains(name)) && !evidence.refutes(name, in: queue)
         }
+
+        /// Tolerates the name from now on unless the evidence refutes it, and returns whether it is tolerated.
+        mutating func tolerateUnlessRefuted(_ name: String, in queue: String) -> Bool {
+            if evidence.refutes(name, in: queue) { return false }
+            if tolerated.count >= maxToleratedNames { tolerated = [] }
+            tolerated.insert(name)
+            return true
+        }
     }
 
     /// A name that is accepted without proof starts a new survey if the last one is older than this.
@@ -69,6 +77,11 @@ final class RegisteredNames: Sendable {
     /// A name that may be rejected starts a new survey if the last one is older than this.
     private static let maxAgeForUnknownName = Duration.seconds(2)
     private static let maxToleratedNames = 10_000
+    private static let maxSurveyTimeout = Duration.seconds(2)
+    /// How long a survey collects replies.
+    private static let replyTimeout = Duration.seconds(1)
+    /// How often a waiting request checks whether the survey has ended.
+    private static let pollInterval = Duration.milliseconds(20)
 
     private let celery: Celery
     /// How long a request waits for a survey. After that, its task is accepted.
@@ -77,14 +90,15 @@ final class RegisteredNames: Sendable {
 
     init(_ celery: Celery, timeout: Duration) {
         self.celery = celery
-        surveyTimeout = min(timeout, .seconds(2))
+        surveyTimeout = min(timeout, Self.maxSurveyTimeout)
     }
 
     /// Every task name that a worker has reported.
     var all: [String] { state.withLock { $0.evidence.names }.sorted() }
 
-    /// Whether a task may be sent to the queue. For a new name, it waits briefly for a survey of the workers.
-    func accepts(_ name: String, in queue: String) async -> Bool {
+    /// Decides whether a task may be sent to the queue. For a new name, it starts a survey of the workers and waits
+    /// briefly for it.
+    func admit(_ name: String, in queue: String) async -> Bool {
         if state.withLock({ $0.evidence.confirms(name, in: queue) }) { return true }
         if state.withLock({ $0.tolerates(name, in: queue) }) {
             refresh(ifOlderThan: Self.maxAgeForToleratedName)
@@ -95,15 +109,10 @@ final class RegisteredNames: Sendable {
         let deadline = MonotonicTime.now.advanced(by: surveyTimeout)
         while state.withLock({ $0.isSurveying && !$0.tolerates(name, in: queue) }) {
             guard MonotonicTime.now < deadline else { return true }
-            try? await Task.sleep(for: .milliseconds(20))
+            try? await Task.sleep(for: Self.pollInterval)
         }
 
-        return state.withLock { state in
-            if state.evidence.refutes(name, in: queue) { return false }
-            if state.tolerated.count >= Self.maxToleratedNames { state.tolerated = [] }
-            state.tolerated.insert(name)
-            return true
-        }
+        return state.withLock { $0.tolerateUnlessRefuted(name, in: queue) }
     }
 
     /// Starts a survey of the workers, unless one is in progress.
@@ -119,7 +128,7 @@ final class RegisteredNames: Sendable {
 
     private func survey() async {
         let control = celery.control
-        let options = ControlClient.Options(timeout: .seconds(1))
+        let options = ControlClient.Options(timeout: Self.replyTimeout)
         async let queueReplies = try? control.broadcast("active_queues", options)
         let nameReplies = try? await control.broadcast("registered", arguments: ["builtins": true], options) { reply in
             // Requests that wait for one of these names can continue before the survey ends.

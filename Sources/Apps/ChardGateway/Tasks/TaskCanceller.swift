@@ -6,6 +6,8 @@ import ChardStores
 struct TaskCanceller: Sendable {
     /// How long a cancel outlasts the task's record, because the message may still be queued then.
     private static let margin = Duration.seconds(30 * 86_400)
+    /// How long to wait for the worker of a started task to reply.
+    private static let replyTimeout = Duration.seconds(1)
 
     let backend: TaskBackend
     let timeout: Duration
@@ -28,20 +30,33 @@ struct TaskCanceller: Sendable {
             try await store.save(ids: [record.id], now: celery.clock.seconds)
         }
 
-        let hasStarted = view.meta.map { $0.status != .retry && $0.status != .unreadable } ?? false
+        let hasStarted = Self.hasStarted(view)
         let isBeingTerminated = try await revoke(record.id, awaitsReply: hasStarted)
         // After `self.replace`, or the loss of its worker, no worker would store the final state of a started task.
         let isOrphaned = hasStarted && !isBeingTerminated
 
         try await withDeadline(timeout, "revoking a task", clock: celery.clock) {
-            if let app = backend.states.reader(of: record.task) {
-                let task: CeleryMap = [
-                    "task": .string(record.task), "task_id": .string(record.id), "even_if_started": .bool(isOrphaned),
-                ]
-                _ = try await app.ask("mark_revoked", task)
-            } else {
-                try await store.markRevoked([record.id], evenIfStarted: isOrphaned)
-            }
+            try await markRevoked(record, evenIfStarted: isOrphaned, in: store)
+        }
+    }
+
+    /// Whether the task's state shows that a worker has started it. A task that waits for a retry has not started.
+    private static func hasStarted(_ view: TaskView) -> Bool {
+        guard let state = view.meta?.status else { return false }
+        return state != .retry && state != .unreadable
+    }
+
+    /// Stores REVOKED in the result backend that has the task's state.
+    private func markRevoked(_ record: TaskRecord, evenIfStarted: Bool, in store: RevocationStore) async throws {
+        if let app = backend.states.reader(of: record.task) {
+            let arguments: CeleryMap = [
+                "task": .string(record.task),
+                "task_id": .string(record.id),
+                "even_if_started": .bool(evenIfStarted),
+            ]
+            _ = try await app.ask("mark_revoked", arguments)
+        } else {
+            try await store.markRevoked([record.id], evenIfStarted: evenIfStarted)
         }
     }
 
@@ -49,7 +64,7 @@ struct TaskCanceller: Sendable {
     ///
     /// - Returns: Whether a worker has replied that it is terminating the task itself.
     private func revoke(_ id: String, awaitsReply: Bool) async throws -> Bool {
-        let replyTimeout: Duration? = awaitsReply ? .seconds(1) : nil
+        let replyTimeout: Duration? = awaitsReply ? Self.replyTimeout : nil
         return try await withDeadline(timeout + (replyTimeout ?? .zero), "revoking a task", clock: celery.clock) {
             // The first matching reply decides, while the broadcast keeps collecting replies until its timeout.
             let (outcomes, continuation) = AsyncThrowingStream<Bool, any Error>.makeStream()
@@ -58,7 +73,8 @@ struct TaskCanceller: Sendable {
                     let arguments: CeleryMap = ["task_id": .string(id), "terminate": true, "signal": "SIGTERM"]
                     let options = ControlClient.Options(timeout: replyTimeout)
                     try await celery.control.broadcast("revoke", arguments: arguments, options) { reply in
-                        if reply.value["ok"]?.stringValue?.contains(id) == true { continuation.yield(true) }
+                        // A worker names the tasks that it terminates.
+                        if let text = reply.value["ok"]?.stringValue, text.contains(id) { continuation.yield(true) }
                     }
                     continuation.yield(false)
                 } catch {

@@ -64,7 +64,7 @@ struct TaskEncoder {
         }
     }
 
-    func encode(_ submission: TaskSubmission, _ entry: TaskLedger.Entry, attempt: Int) async throws -> TaskMessages {
+    func encode(_ submission: TaskSubmission, as entry: TaskLedger.Entry, attempt: Int) async throws -> TaskMessages {
         // The queue is checked again, because a failover may have chosen another broker.
         try checkQueue(of: submission.call)
 
@@ -128,18 +128,18 @@ struct TaskEncoder {
         appCall.keepsTTL = false
         appCall.passesQueueToApp = true
 
-        switch try await backend.sender?.build([appCall], for: backend.celery).first {
-        case .failure(let rejection)?:
+        guard let result = try await backend.sender?.build([appCall], for: backend.celery).first else { return nil }
+        switch result {
+        case .failure(let rejection):
             throw Problem(rejection.isConflict ? .conflict : .invalid, "\(rejection)")
-        case .success(let built?)?:
+        case .success(let built):
+            guard let built else { return nil }
             return TaskMessages(
                 queue: built.queue,
                 messages: built.messages,
                 topologies: built.topologies,
                 events: built.events
             )
-        default:
-            return nil
         }
     }
 }

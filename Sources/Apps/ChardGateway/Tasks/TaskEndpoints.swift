@@ -73,13 +73,13 @@ enum TaskEndpoints {
     @Sendable private static func create(_ request: GatewayRequest) async throws -> Reply {
         let batch = request.body["tasks"]?.arrayValue
         let sent = try await request.beforeWaiting {
-            try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
+            try await TaskSender(request, isBatch: batch != nil).send(batch ?? [request.body])
         }
         var views: [TaskView]
         if sent.isRepeat {
             views = try await replayedViews(of: sent.records, for: request)
         } else {
-            views = sent.records.map(request.gateway.tasks.pending)
+            views = sent.records.map(request.gateway.tasks.notePending)
         }
 
         // The tasks are stored, so the client must get their IDs even if the wait fails.
@@ -136,9 +136,9 @@ enum TaskEndpoints {
         return Reply { stream in
             var events = TaskEvents(after: lastID)
             func send(_ view: TaskView) async throws {
-                let view = try await tasks.settled([view])[0]
+                let view = try await tasks.settle([view])[0]
                 guard !view.isForgotten else { return }
-                for event in events.next(view) {
+                for event in events.advance(to: view) {
                     try await stream.send(event.name, event.data, id: event.id)
                 }
             }
@@ -153,8 +153,8 @@ enum TaskEndpoints {
 
     /// The task that the request's path names.
     private static func find(_ request: GatewayRequest) async throws -> TaskView {
-        guard let view = try await request.gateway.tasks.views(of: [request["id"]], client: request.client.name)[0]
-        else {
+        let views = try await request.gateway.tasks.views(of: [request["id"]], client: request.client.name)
+        guard let view = views[0] else {
             throw Problem(
                 .notFound,
                 "the client has no task with this ID, or its result or gateway.retention has expired"
@@ -198,7 +198,7 @@ enum TaskEndpoints {
         }
 
         if let ended {
-            let settled = try await tasks.settled(ended)
+            let settled = try await tasks.settle(ended)
             if !settled.contains(where: \.isForgotten) { return settled }
         }
         return try await reload(views, for: request)

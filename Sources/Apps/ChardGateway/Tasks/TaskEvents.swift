@@ -34,8 +34,8 @@ struct TaskEvents {
 
     private var eventID: String { "\(length)-\(String(hash, radix: 16))" }
 
-    /// The events that bring the client up to date with this view of the task.
-    mutating func next(_ view: TaskView) -> [Event] {
+    /// Returns the events that bring the client up to date with this view of the task, and counts them as sent.
+    mutating func advance(to view: TaskView) -> [Event] {
         var events: [Event] = []
         let text = generatedText(of: view)
         let current = view.meta?.status ?? .pending
@@ -47,7 +47,7 @@ struct TaskEvents {
         }
 
         if let text {
-            events += tokens(Array(text.utf8))
+            events += advance(toText: Array(text.utf8))
         } else if let new = view.progress, new != progress {
             events.append(Event(name: "progress", data: new, id: eventID))
             progress = new
@@ -60,8 +60,8 @@ struct TaskEvents {
     /// Whether the text starts with the text that the client has.
     private func continues(_ text: [UInt8]) -> Bool { text.count >= length && Self.hash(text[..<length]) == hash }
 
-    /// A `token` event with the new part of the text, after a `reset` event if the generation has restarted.
-    private mutating func tokens(_ text: [UInt8]) -> [Event] {
+    /// Returns a `token` event with the new part of the text, after a `reset` event if the generation has restarted.
+    private mutating func advance(toText text: [UInt8]) -> [Event] {
         var events: [Event] = []
         if !continues(text) {
             length = 0
@@ -81,9 +81,10 @@ struct TaskEvents {
     /// result.
     private func generatedText(of view: TaskView) -> String? {
         if let progress = view.progress { return progress["tokens"] == nil ? nil : progress["text"]?.stringValue }
-        guard let meta = view.meta, meta.status == .success, length > 0 || meta.result["tokens"] != nil else {
-            return nil
-        }
+        guard let meta = view.meta, meta.status == .success else { return nil }
+        let isGeneration = length > 0 || meta.result["tokens"] != nil
+        guard isGeneration else { return nil }
+
         // A string that does not continue the text is an ordinary result.
         if let text = meta.result.stringValue { return continues(Array(text.utf8)) ? text : nil }
         return (meta.result["text"] ?? meta.result["message"]?["content"])?.stringValue

@@ -33,9 +33,15 @@ final class TaskLedger: Sendable {
 
     /// The recorded tasks of an admitted request.
     struct Admission: Sendable {
+        enum State: Sendable {
+            /// The request must publish the tasks. Attempts are numbered from 1.
+            case toPublish(attempt: Int)
+            /// The broker has confirmed the tasks to an earlier request with the same idempotency key.
+            case confirmed
+        }
+
         var records: [TaskRecord]
-        /// The number of this attempt to publish. Nil if the broker has already confirmed the tasks.
-        var attempt: Int?
+        var state: State
     }
 
     /// The outcome of `admit`.
@@ -51,6 +57,8 @@ final class TaskLedger: Sendable {
 
     /// The length of a task ID, which is a UUID.
     private static let idLength = 36
+    /// The final state that stands for SUCCESS in `settle_tasks.lua`.
+    private static let storedSuccess: [UInt8] = []
 
     /// How long a record is kept after its task is due.
     let retention: Duration
@@ -73,11 +81,11 @@ final class TaskLedger: Sendable {
             limits,
             key?.name ?? "",
             key?.fingerprint ?? "",
-            retention.wholeMilliseconds,
-            lease.wholeMilliseconds,
+            retention.milliseconds,
+            lease.milliseconds,
         ]
         for entry in entries {
-            let lifetime = entry.lifetime.wholeMilliseconds
+            let lifetime = entry.lifetime.milliseconds
             let due = Int(entry.due.microsecondsSince1970 / 1000)
             arguments += [entry.id, entry.environment, entry.task, lifetime, entry.queue, due] as [any RedisArgument]
         }
@@ -100,22 +108,27 @@ final class TaskLedger: Sendable {
             let limit = ExceededLimit(reason: values[1].text ?? "")
             return .limited(limit, retryAfter: .milliseconds(values[2].integer ?? 1000))
         case "admitted" where values.count >= 3:
-            let attempt = values[1].integer ?? 0
-            let created = values[2].integer ?? 0
-            let earlierTasks = values.dropFirst(3).first?.text ?? ""
-            var records = entries.map {
-                TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created, client: client)
-            }
-
-            // A repeated request keeps the `ID:ENVIRONMENT` of each task of its first attempt.
-            for (index, earlier) in zip(records.indices, earlierTasks.split(separator: " ")) {
-                records[index].id = String(earlier.prefix(idLength))
-                records[index].environment = String(earlier.dropFirst(idLength + 1))
-            }
-            return .admitted(Admission(records: records, attempt: attempt > 0 ? attempt : nil))
+            return .admitted(admission(from: values, entries: entries, client: client))
         default:
             throw GatewayError("the admission script returned \(reply)")
         }
+    }
+
+    /// Decodes the reply `admitted`, `ATTEMPT`, `CREATED` and, for a repeated request, the earlier attempt's tasks.
+    private static func admission(from values: [RedisValue], entries: [Entry], client: String) -> Admission {
+        let attempt = values[1].integer ?? 0
+        let created = values[2].integer ?? 0
+        let earlierTasks = values.dropFirst(3).first?.text ?? ""
+        var records = entries.map {
+            TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created, client: client)
+        }
+
+        // A repeated request keeps the `ID:ENVIRONMENT` of each task of its first attempt.
+        for (index, earlier) in zip(records.indices, earlierTasks.split(separator: " ")) {
+            records[index].id = String(earlier.prefix(idLength))
+            records[index].environment = String(earlier.dropFirst(idLength + 1))
+        }
+        return Admission(records: records, state: attempt > 0 ? .toPublish(attempt: attempt) : .confirmed)
     }
 
     /// Records that the broker has confirmed the tasks of an idempotency key.
@@ -158,7 +171,7 @@ final class TaskLedger: Sendable {
     /// - Returns: False if a later request has taken the key over.
     func move(_ entries: [Entry], token: String, key: IdempotencyKey?, client: String) async throws -> Bool {
         let prefix = context.prefix(of: client)
-        var arguments: [any RedisArgument] = [prefix, key?.name ?? "", token, lease.wholeMilliseconds]
+        var arguments: [any RedisArgument] = [prefix, key?.name ?? "", token, lease.milliseconds]
         for entry in entries { arguments += [entry.id, entry.environment, entry.queue] }
         let reply = try await context.redis.evaluate(
             GatewayScripts.moveTasks,
@@ -174,7 +187,7 @@ final class TaskLedger: Sendable {
     /// copied. A result can be large, so a SUCCESS is only marked, and forgotten with its result.
     ///
     /// - Parameter views: Tasks of one client.
-    func settled(_ views: [TaskView]) async throws -> [TaskView] {
+    func settle(_ views: [TaskView]) async throws -> [TaskView] {
         let unsettled = views.indices.filter { views[$0].hasEnded && !views[$0].record.isSettled }
         guard !unsettled.isEmpty else { return views }
 
@@ -192,7 +205,7 @@ final class TaskLedger: Sendable {
         var views = views
         for (index, stored) in zip(unsettled, reply.array ?? []) {
             var record = views[index].record
-            if stored.bytes?.isEmpty == true {
+            if stored.bytes == Self.storedSuccess {
                 record.hasSucceeded = true
             } else {
                 record.reportedFailure = stored.bytes
@@ -202,9 +215,9 @@ final class TaskLedger: Sendable {
         return views
     }
 
-    /// An ended task's state as the ledger stores it. It is empty for SUCCESS.
+    /// An ended task's state as the ledger stores it.
     private func finalState(of view: TaskView) -> [UInt8] {
-        guard view.meta?.status != .success else { return [] }
+        guard view.meta?.status != .success else { return Self.storedSuccess }
         var meta = ResultMeta(
             taskID: view.record.id,
             status: view.meta?.status ?? .failure,
@@ -220,7 +233,8 @@ final class TaskLedger: Sendable {
         let prefix = context.prefix(of: client)
         let keys = ids.map { prefix + "task:" + $0 } + ids.map { prefix + "succeeded:" + $0 }
         let values = try await context.redis.send(RedisCommand("MGET", keys: keys)).array ?? []
-        return zip(ids, zip(values, values.dropFirst(ids.count))).map { id, stored in
+        let successMarks = values.dropFirst(ids.count)
+        return zip(ids, zip(values, successMarks)).map { id, stored in
             let (value, successMark) = stored
             guard var record = Self.record(id: id, client: client, stored: value.bytes ?? []) else { return nil }
             record.hasSucceeded = record.reportedFailure == nil && successMark.bytes != nil
@@ -266,8 +280,4 @@ final class TaskLedger: Sendable {
         let next = members.count > limit ? members[limit - 1] : nil
         return (records, next)
     }
-}
-
-extension Duration {
-    fileprivate var wholeMilliseconds: Int { Int(nanoseconds / 1_000_000) }
 }

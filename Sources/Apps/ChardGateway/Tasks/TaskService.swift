@@ -3,6 +3,9 @@ import Synchronization
 
 /// Joins the gateway's records of tasks with their states in each environment.
 final class TaskService: GatewayPart {
+    /// The delay between two attempts to repair the ledger after an outage of Redis.
+    private static let repairInterval = Duration.milliseconds(250)
+
     let ledger: TaskLedger
     let expiry: ExpiryWatch
     private let backends: [TaskBackend]
@@ -16,19 +19,21 @@ final class TaskService: GatewayPart {
         }
 
         let settings = context.settings
-        if settings.isRetentionSet, let shortest = backends.compactMap(\.resultLifetime).min(),
-            shortest < settings.retention
-        {
-            throw GatewayError(
-                "cannot start the gateway: gateway.retention is longer than the \(shortest.components.seconds) s for which "
-                    + "results are kept; shorten it or raise result_backend.expires"
-            )
-        }
+        if settings.isRetentionSet { try Self.check(retention: settings.retention, against: backends) }
 
         self.backends = backends
         timeout = settings.timeout
         ledger = TaskLedger(context, retention: settings.retention)
         expiry = ExpiryWatch(context: context) { backends.compactMap(\.resultLifetime).min() }
+    }
+
+    /// Throws if results expire before the records of their tasks.
+    private static func check(retention: Duration, against backends: [TaskBackend]) throws {
+        guard let shortest = backends.compactMap(\.resultLifetime).min(), shortest < retention else { return }
+        throw GatewayError(
+            "cannot start the gateway: gateway.retention is longer than the \(shortest.components.seconds) s for which "
+                + "results are kept; shorten it or raise result_backend.expires"
+        )
     }
 
     /// Imports the app, if the gateway has one.
@@ -68,25 +73,26 @@ final class TaskService: GatewayPart {
             let states = try await backend.states.current(indices.map { views[$0].record })
             for (index, meta) in zip(indices, states) {
                 let record = views[index].record
-                views[index] = meta.map { TaskView(record: record, meta: $0) } ?? pending(record)
+                views[index] = meta.map { TaskView(record: record, meta: $0) } ?? notePending(record)
             }
         }
-        return try await settled(views).filter { !$0.isForgotten }
+        return try await settle(views).filter { !$0.isForgotten }
     }
 
-    /// The view of a task that has no stored state yet.
-    func pending(_ record: TaskRecord) -> TaskView {
+    /// Returns the view of a task that has no stored state yet. It also starts a survey of the workers if one is due,
+    /// because they may store the state where the gateway cannot see it.
+    func notePending(_ record: TaskRecord) -> TaskView {
         let backend = try? backend(of: record)
         backend?.survey?.refresh()
-        return TaskView(record: record, isHidden: backend?.hidesResult(of: record.task) == true)
+        return TaskView(record: record, isHidden: backend?.hidesResult(of: record.task) ?? false)
     }
 
     /// Stores the final states among the views. It must be called before a client sees them.
-    func settled(_ views: [TaskView]) async throws -> [TaskView] {
+    func settle(_ views: [TaskView]) async throws -> [TaskView] {
         for view in views where view.meta?.status == .success {
             try? backend(of: view.record).survey?.noteResult(of: view.record.task)
         }
-        return try await ledger.settled(views)
+        return try await ledger.settle(views)
     }
 
     func cancel(_ view: TaskView) async throws {
@@ -103,12 +109,12 @@ final class TaskService: GatewayPart {
 
         while !Task.isCancelled {
             await ledger.repairs.attempt()
-            try? await Task.sleep(for: .milliseconds(250))
+            try? await Task.sleep(for: Self.repairInterval)
         }
         for watch in watches { watch.cancel() }
     }
 
-    func checks() -> [ProcessHealth.Check] { backends.flatMap(\.checks) }
+    func checks() -> [ProcessHealth.Check] { backends.flatMap(\.health.checks) }
 
     func metrics() -> [HealthMetric] {
         let samples = sentByClient.withLock { $0 }.map { (labels: [("client", $0.key)], value: Double($0.value)) }

@@ -6,6 +6,9 @@ import Synchronization
 final class WebhookDispatcher: Sendable {
     /// The most attempts that run at the same time.
     private static let concurrency = 32
+    private static let pollInterval = Duration.milliseconds(250)
+    /// How long a lease outlasts the time limit of its attempt, which leaves time to record the outcome.
+    private static let leaseMargin = Duration.seconds(5)
 
     private let client: GatewayClient
     private let queue: WebhookQueue
@@ -30,7 +33,7 @@ final class WebhookDispatcher: Sendable {
                     running.add(1, ordering: .relaxed)
                     group.addTask { await self.work(from: attempt) }
                 }
-                try? await gateway.context.clock.sleep(for: .milliseconds(250))
+                try? await gateway.context.clock.sleep(for: Self.pollInterval)
             }
         }
     }
@@ -48,7 +51,7 @@ final class WebhookDispatcher: Sendable {
     private func claim(_ count: Int) async -> [WebhookQueue.Attempt] {
         guard count > 0, !Task.isCancelled else { return [] }
         do {
-            return try await queue.claim(limit: count, lease: sender.policy.timeout + .seconds(5))
+            return try await queue.claim(limit: count, lease: sender.policy.timeout + Self.leaseMargin)
         } catch {
             report(error)
             return []
@@ -64,14 +67,12 @@ final class WebhookDispatcher: Sendable {
                 // A separate task is not cancelled by a shutdown, which would otherwise cause a duplicate delivery.
                 try await Task { try await queue.settle(attempt, as: .delivered) }.value
             case .failed(let reason, let requested):
-                let delay = sender.policy.delay(afterAttempt: attempt.number, requested: requested)
-                try await fail(attempt, reason: reason, retryAfter: delay)
+                try await retryOrGiveUp(attempt, reason: reason, requestedDelay: requested)
             case .denied(let reason):
                 gateway.access.noteDenial(of: client, "webhook of \(attempt.subject)", reason: reason)
-                let delay = sender.policy.delay(afterAttempt: attempt.number, requested: nil)
-                try await fail(attempt, reason: reason, retryAfter: delay)
+                try await retryOrGiveUp(attempt, reason: reason, requestedDelay: nil)
             case .rejected(let reason):
-                try await fail(attempt, reason: reason, retryAfter: nil)
+                try await giveUp(attempt, reason: reason)
             }
         } catch {
             // The attempt is repeated when its lease ends.
@@ -79,13 +80,20 @@ final class WebhookDispatcher: Sendable {
         }
     }
 
-    /// Records a failed attempt. Without a delay, it was the last one.
-    private func fail(_ attempt: WebhookQueue.Attempt, reason: String, retryAfter delay: Duration?) async throws {
-        if let delay {
-            counts.retried.add(1, ordering: .relaxed)
-            return try await queue.settle(attempt, as: .delivering, error: reason, delay: delay)
+    /// Schedules the next attempt, unless the failed one was the last that the policy allows.
+    private func retryOrGiveUp(
+        _ attempt: WebhookQueue.Attempt,
+        reason: String,
+        requestedDelay: Duration?
+    ) async throws {
+        guard let delay = sender.policy.delay(afterAttempt: attempt.number, requested: requestedDelay) else {
+            return try await giveUp(attempt, reason: reason)
         }
+        counts.retried.add(1, ordering: .relaxed)
+        try await queue.settle(attempt, as: .delivering, error: reason, delay: delay)
+    }
 
+    private func giveUp(_ attempt: WebhookQueue.Attempt, reason: String) async throws {
         counts.failed.add(1, ordering: .relaxed)
         gateway.context.logger.error(
             """

@@ -40,18 +40,18 @@ struct WebhookQueue: Sendable {
 
     /// Stores webhooks until their subjects end. Repeating the call never causes a second delivery.
     func register(_ hooks: [(subject: WebhookSubject, url: String)]) async throws {
-        _ = try await run(GatewayScripts.registerWebhooks, hooks.flatMap { [$0.subject.member, $0.url] })
+        _ = try await run(GatewayScripts.registerWebhooks, arguments: hooks.flatMap { [$0.subject.member, $0.url] })
     }
 
     /// Returns the subjects whose state should be read now, and schedules their next check.
-    func subjectsToCheck(limit: Int) async throws -> [WebhookSubject] {
-        Self.subjects(try await run(GatewayScripts.claimWebhookChecks, [limit]))
+    func claimChecks(limit: Int) async throws -> [WebhookSubject] {
+        Self.subjects(try await run(GatewayScripts.claimWebhookChecks, arguments: [limit]))
     }
 
     /// Makes the first attempt due. The body is stored, so that every attempt sends the same one even after the result
     /// has expired.
     func enqueue(_ subject: WebhookSubject, body: [UInt8]) async throws {
-        _ = try await run(GatewayScripts.enqueueWebhook, [subject.member, body])
+        _ = try await run(GatewayScripts.enqueueWebhook, arguments: [subject.member, body])
     }
 
     /// Removes the waiting webhooks of subjects that do not exist.
@@ -59,18 +59,23 @@ struct WebhookQueue: Sendable {
     /// - Parameter age: Younger webhooks are kept, because their request may still be running.
     /// - Returns: The subjects of the removed webhooks.
     func drop(_ subjects: [WebhookSubject], olderThan age: Duration) async throws -> [WebhookSubject] {
-        Self.subjects(try await run(GatewayScripts.dropWebhooks, [Self.milliseconds(age)] + subjects.map { $0.member }))
+        Self.subjects(
+            try await run(GatewayScripts.dropWebhooks, arguments: [Self.milliseconds(age)] + subjects.map { $0.member })
+        )
     }
 
     /// Leases the attempts that are due. Any replica repeats an attempt whose lease ends without `settle`.
     func claim(limit: Int, lease: Duration) async throws -> [Attempt] {
-        let rows = try await run(GatewayScripts.claimWebhookAttempts, [limit, Self.milliseconds(lease)]).array ?? []
-        return rows.compactMap(\.array).compactMap { row in
-            guard row.count == 4, let subject = row[0].text.flatMap(WebhookSubject.init(member:)),
-                let url = row[1].text, let body = row[2].bytes, let number = row[3].integer
-            else { return nil }
-            return Attempt(subject: subject, url: url, body: body, number: number)
-        }
+        let rows =
+            try await run(GatewayScripts.claimWebhookAttempts, arguments: [limit, Self.milliseconds(lease)]).array ?? []
+        return rows.compactMap(\.array).compactMap(Self.attempt)
+    }
+
+    /// Decodes one row of the reply to `claim`.
+    private static func attempt(from row: [RedisValue]) -> Attempt? {
+        guard row.count == 4, let subject = row[0].text.flatMap(WebhookSubject.init(member:)) else { return nil }
+        guard let url = row[1].text, let body = row[2].bytes, let number = row[3].integer else { return nil }
+        return Attempt(subject: subject, url: url, body: body, number: number)
     }
 
     /// Records the outcome of an attempt.
@@ -80,7 +85,7 @@ struct WebhookQueue: Sendable {
         let time = Self.milliseconds(state == .delivering ? delay : retention)
         _ = try await run(
             GatewayScripts.settleWebhook,
-            [attempt.subject.member, attempt.number, state.rawValue, error, time]
+            arguments: [attempt.subject.member, attempt.number, state.rawValue, error, time]
         )
     }
 
@@ -97,7 +102,7 @@ struct WebhookQueue: Sendable {
     private var hashPrefix: String { prefix + "webhook:" }
 
     /// Runs a script. All scripts get both sorted sets as keys, and the prefix of the hashes as their first argument.
-    private func run(_ script: RedisScript, _ arguments: [any RedisArgument]) async throws -> RedisValue {
+    private func run(_ script: RedisScript, arguments: [any RedisArgument]) async throws -> RedisValue {
         let keys = [prefix + "webhooks:waiting", prefix + "webhooks:due"]
         return try await redis.evaluate(script, keys: keys, arguments: [hashPrefix] + arguments)
     }

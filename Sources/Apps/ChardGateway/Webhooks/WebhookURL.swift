@@ -21,15 +21,14 @@ struct WebhookURL: Sendable, Hashable {
 
     /// - Parameter isPattern: Whether the host may start with `*.`.
     init?(_ text: String, isPattern: Bool = false) {
-        guard text.utf8.count <= Self.maxLength, text.utf8.allSatisfy(Self.allowed.contains),
-            let scheme = ["http", "https"].first(where: { text.hasPrefix("\($0)://") })
-        else { return nil }
+        guard text.utf8.count <= Self.maxLength, text.utf8.allSatisfy(Self.allowed.contains) else { return nil }
+        guard let scheme = ["http", "https"].first(where: { text.hasPrefix("\($0)://") }) else { return nil }
 
         let rest = text.dropFirst(scheme.count + "://".count)
         let authority = rest.prefix { $0 != "/" && $0 != "?" }
         let path = rest.dropFirst(authority.count).prefix { $0 != "?" }
-        guard let (host, port) = Self.server(authority.lowercased(), isPattern: isPattern), Self.isPlain(path)
-        else { return nil }
+        guard let (host, port) = Self.server(authority.lowercased(), isPattern: isPattern) else { return nil }
+        guard Self.isPlain(path) else { return nil }
 
         self.scheme = scheme
         self.host = host
@@ -67,15 +66,19 @@ struct WebhookURL: Sendable, Hashable {
         } else {
             host = String(authority.prefix { $0 != ":" })
             rest = authority.dropFirst(host.count)
-            let name = host.dropFirst(isPattern && host.hasPrefix("*.") ? 2 : 0)
-            let labels = name.split(separator: ".", omittingEmptySubsequences: false)
-            guard labels.allSatisfy({ !$0.isEmpty && $0.utf8.allSatisfy(unreserved.contains) }) else { return nil }
+            guard isHostName(host, allowsWildcard: isPattern) else { return nil }
         }
 
         if rest.isEmpty { return (host, nil) }
         let digits = rest.dropFirst()
         guard rest.first == ":", digits.allSatisfy(\.isNumber), let port = UInt16(digits), port > 0 else { return nil }
         return (host, Int(port))
+    }
+
+    private static func isHostName(_ host: String, allowsWildcard: Bool) -> Bool {
+        let name = allowsWildcard ? host.trimmingPrefix("*.") : host[...]
+        let labels = name.split(separator: ".", omittingEmptySubsequences: false)
+        return labels.allSatisfy { label in !label.isEmpty && label.utf8.allSatisfy(unreserved.contains) }
     }
 
     /// Whether no server can read the path as leaving its prefix. Some servers decode twice, and some ignore what

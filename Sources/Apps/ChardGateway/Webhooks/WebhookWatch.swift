@@ -19,20 +19,33 @@ struct WebhookWatch: Sendable {
 
     private static let batchSize = 200
     private static let maxBodyBytes = 1 << 20
+    private static let checkInterval = Duration.milliseconds(250)
+    /// A request is assumed to end within this time in addition to its calls to the broker and Redis.
+    private static let requestMargin = Duration.seconds(60)
 
     func run() async {
-        await BackgroundLoop("checking webhooks", every: .milliseconds(250), for: gateway.context.celery) { _ in
-            let subjects = try await queue.subjectsToCheck(limit: Self.batchSize)
-            for (kind, subjects) in Dictionary(grouping: subjects, by: \.kind) {
-                do {
-                    try await check(subjects, of: kind)
-                } catch  where !Task.isCancelled {
-                    failures.note("reading the \(kind.rawValue) states for webhooks", error)
-                }
-            }
-            failures.review()
-            return subjects.count == Self.batchSize ? .zero : nil
+        await BackgroundLoop("checking webhooks", every: Self.checkInterval, for: gateway.context.celery) { _ in
+            let hasMore = try await checkBatch()
+            // A backlog is worked off without a pause.
+            return hasMore ? .zero : nil
         }.run()
+    }
+
+    /// Checks the subjects that are due. An outage of one kind of subject does not delay the other kind.
+    ///
+    /// - Returns: Whether more subjects may be due.
+    private func checkBatch() async throws -> Bool {
+        let subjects = try await queue.claimChecks(limit: Self.batchSize)
+        for (kind, subjects) in Dictionary(grouping: subjects, by: \.kind) {
+            do {
+                try await check(subjects, of: kind)
+            } catch {
+                if Task.isCancelled { throw error }
+                failures.note("reading the \(kind.rawValue) states for webhooks", error)
+            }
+        }
+        failures.review()
+        return subjects.count == Self.batchSize
     }
 
     private func check(_ subjects: [WebhookSubject], of kind: WebhookSubject.Kind) async throws {
@@ -85,7 +98,7 @@ struct WebhookWatch: Sendable {
 
     /// Removes the webhooks of subjects that do not exist, unless their request may still be running.
     private func drop(_ subjects: [WebhookSubject]) async throws {
-        let longestRequest = Duration.seconds(60) + gateway.context.settings.timeout * 4
+        let longestRequest = Self.requestMargin + gateway.context.settings.timeout * GatewayServer.maxCallsPerRequest
         for subject in try await queue.drop(subjects, olderThan: longestRequest) {
             gateway.context.logger.warning(
                 "dropped the webhook of \(subject) of client \(client.name): the request failed, or the record has expired"
