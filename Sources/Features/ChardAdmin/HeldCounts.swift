@@ -107,24 +107,27 @@ package struct HeldCounts: Sendable {
         var depths: [String: Int] = [:]
 
         // Lines can share a holding queue, which counts only once. The lines of pauses, which name no task, come first.
-        for line in lines.filter({ $0.task == nil }) + lines.filter({ $0.task != nil }) {
-            let isNew = depths[line.holdingQueue] == nil
-            if isNew { depths[line.holdingQueue] = try await depth(line.holdingQueue) }
-            let count = depths[line.holdingQueue] ?? 0
-            if let task = line.task {
-                var held = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
-                held.reason = line.reason
-                held.reasonText = line.reasonText
-                // An empty line that waits for anything but a slot is left out. It stays open for a while, or for good
-                // without Redis.
-                if count > 0 || line.reason == .slot { self.lines.append(held) }
-                if isNew { counts.add(count, in: line.holdingQueue, waitingFor: line.reason) }
-            } else if isNew, pausedTasks[line.key] != nil {
+        for line in lines where line.task == nil && depths[line.holdingQueue] == nil {
+            let count = try await depth(line.holdingQueue)
+            depths[line.holdingQueue] = count
+
+            let isStillPaused = pausedTasks[line.key] != nil
+            if isStillPaused {
                 pausedTasks[line.key]?[queue] = count
                 counts.paused &+= count
-            } else if isNew {
+            } else {
                 counts.released &+= count
             }
+        }
+
+        for line in lines {
+            guard let task = line.task else { continue }
+            if depths[line.holdingQueue] == nil {
+                let count = try await depth(line.holdingQueue)
+                depths[line.holdingQueue] = count
+                counts.add(count, in: line.holdingQueue, waitingFor: line.reason)
+            }
+            append(line, task: task, count: depths[line.holdingQueue, default: 0])
         }
         counted.formUnion(depths.keys)
 
@@ -144,6 +147,16 @@ package struct HeldCounts: Sendable {
         counts.released &+= try await depth(turnQueue)
         counted.insert(turnQueue)
         queues[queue] = counts
+    }
+
+    /// Adds a line to `lines`. An empty line that waits for anything but a slot is left out, because it stays open
+    /// for a while, or for good without Redis.
+    private mutating func append(_ line: FlowControl.Line, task: String, count: Int) {
+        guard count > 0 || line.reason == .slot else { return }
+        var held = Line(task: task, key: line.key, queue: line.queue, running: line.running, count: count)
+        held.reason = line.reason
+        held.reasonText = line.reasonText
+        lines.append(held)
     }
 
     private static func mostCommonReason(of lines: [FlowControl.Line]) -> FlowControl.Line.Reason {

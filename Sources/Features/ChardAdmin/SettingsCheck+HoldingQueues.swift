@@ -10,7 +10,7 @@ extension SettingsCheck {
         let defaultTimeout = Int(TopologyPlan.defaultConsumerTimeout / .milliseconds(1))
         return queues.compactMap { queue in
             guard let timeout = queue.consumerTimeout, !queue.name.hasPrefix("chard.") else { return nil }
-            let related = queues.filter { isHoldingOrTurnQueue($0.name, of: queue.name) }
+            let related = holdingAndTurnQueues(of: queue.name, among: queues)
             guard let short = related.first(where: { ($0.consumerTimeout ?? defaultTimeout) < timeout }) else {
                 return nil
             }
@@ -29,9 +29,15 @@ extension SettingsCheck {
         }
     }
 
-    private static func isHoldingOrTurnQueue(_ name: String, of queue: String) -> Bool {
-        if name == ParkedMessage.turns(of: queue) { return true }
-        let prefix = "\(ParkedMessage.holdingQueuePrefix)\(queue)."
-        return name.hasPrefix(prefix) && Int(name.dropFirst(prefix.count)) != nil
+    private static func holdingAndTurnQueues(
+        of queue: String,
+        among queues: [RabbitMQManagement.Queue]
+    ) -> [RabbitMQManagement.Queue] {
+        let turnQueue = ParkedMessage.turns(of: queue)
+        let holdingPrefix = "\(ParkedMessage.holdingQueuePrefix)\(queue)."
+        return queues.filter { candidate in
+            if candidate.name == turnQueue { return true }
+            return candidate.name.hasPrefix(holdingPrefix) && Int(candidate.name.dropFirst(holdingPrefix.count)) != nil
+        }
     }
 }

@@ -20,7 +20,7 @@ package struct RequeueCheck: Sendable {
     }
 
     /// Seconds by which the clocks of the broker and the workers may differ.
-    private static let maxClockSkew = 2.0
+    private static let maxClockSkewSeconds = 2.0
 
     /// The history of tasks. It is nil on the command line.
     private let history: (any TaskHistory)?
@@ -33,14 +33,18 @@ package struct RequeueCheck: Sendable {
 
     /// Decides what to do with a dead letter. If it is a step that its process is stuck on, this retries the step.
     mutating func judge(_ letter: DeadMessage, _ order: DeadOrder) async throws -> Verdict {
+        guard let id = letter.taskID else { return .requeue }
         // The process engine's own messages can be repeated safely.
-        guard let id = letter.taskID, letter.task?.hasPrefix("chard.process.") != true else { return .requeue }
-        if let verdict = await judgeAsStep(letter, id: id, order: order) { return verdict }
+        if let name = letter.task, name.hasPrefix("chard.process.") { return .requeue }
+
+        if let verdict = await retryIfStep(letter, id: id, order: order) { return verdict }
         return try await judgeByHistory(letter, id: id)
     }
 
-    /// Returns nil if the task is not a step of a durable process, or if its process is waiting for it.
-    private mutating func judgeAsStep(_ letter: DeadMessage, id: String, order: DeadOrder) async -> Verdict? {
+    /// Retries a step through its durable process, or says why it is skipped.
+    ///
+    /// - Returns: nil if the task is not a step, or if its process is waiting for it.
+    private mutating func retryIfStep(_ letter: DeadMessage, id: String, order: DeadOrder) async -> Verdict? {
         let headers = DeadHeaders(letter.properties?.headers ?? [:])
         var task = TaskRecord(id: id, timestamp: 0)
         task.rootID = headers.text("root_id")
@@ -52,7 +56,7 @@ package struct RequeueCheck: Sendable {
         case .refused(let reason):
             return .skip(reason)
         case .retryable(let process, _):
-            if case .requeue(_?) = order.deed {
+            if case .requeue(let edit) = order.deed, edit != nil {
                 return .skip("It is a step of a durable process. Correct the input on the page of the process.")
             }
             do {
@@ -67,21 +71,25 @@ package struct RequeueCheck: Sendable {
     /// Skips a task that has been retried or has run since it was dead-lettered.
     private func judgeByHistory(_ letter: DeadMessage, id: String) async throws -> Verdict {
         guard let history, let task = try await history.task(id) else { return .requeue }
-        if try await history.repetitions(of: [id])[id]?.contains(where: { $0.newID != id }) == true {
-            return .skip("It was already retried as a new task.")
-        }
+        let repetitions = try await history.repetitions(of: [id])[id] ?? []
+        if repetitions.contains(where: { $0.newID != id }) { return .skip("It was already retried as a new task.") }
 
-        // The last event of a dead letter is often `started`, so only a later run counts. The broker records only
-        // the time of the first death.
-        let deaths = letter.properties?.headers?["x-death"]?.arrayValue?.first?["count"]?.intValue ?? 1
-        guard deaths == 1, let time = letter.time, (task.started ?? 0) > time + Self.maxClockSkew else {
-            return .requeue
-        }
+        guard Self.hasStarted(task, after: letter) else { return .requeue }
         if task.state == "SUCCESS" { return .skip("It has run again and succeeded.") }
 
         // A lost task may still run, or be delivered again.
         let isRunning = task.isRunningAgain || !task.isEnded
         return isRunning ? .skip("It has started again and has not finished.") : .requeue
+    }
+
+    /// Whether the task has certainly started after it was dead-lettered. The last event of a dead letter is often
+    /// `started`, so only a later run counts.
+    private static func hasStarted(_ task: TaskRecord, after letter: DeadMessage) -> Bool {
+        // The broker records only the time of the first death.
+        let lastDeath = letter.properties?.headers?["x-death"]?.arrayValue?.first
+        let deathCount = lastDeath?["count"]?.intValue ?? 1
+        guard deathCount == 1, let deathTime = letter.time, let startTime = task.started else { return false }
+        return startTime > deathTime + maxClockSkewSeconds
     }
 
     /// Marks the tasks as retried, so that Retry skips them.

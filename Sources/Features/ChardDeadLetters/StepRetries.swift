@@ -95,26 +95,34 @@ package struct StepRetries: Sendable {
 
     /// The standing of each attempt of a process, by task ID.
     private static func standings(_ details: ProcessDetails) -> [String: Standing] {
-        let status = details.summary.status
         var standings: [String: Standing] = [:]
         for step in details.steps {
-            let latest = Dictionary(step.attempts.map { ($0.job, $0.id) }) { _, later in later }
+            let latestIDs = Dictionary(step.attempts.map { ($0.job, $0.id) }) { _, later in later }
             for attempt in step.attempts {
-                let hasFailed = attempt.outcome == .failed || attempt.outcome == .inDoubt
-                standings[attempt.id] =
-                    if attempt.outcome == .running {
-                        .awaited
-                    } else if latest[attempt.job] != attempt.id {
-                        .refused("Its process has already retried the step.")
-                    } else if !hasFailed {
-                        .refused("It is a step that has succeeded. Use the page of its process.")
-                    } else if status == .stuck, step.state.job.status == .failed, !step.definition.isOptional {
-                        .retryable(process: details.summary.id, step: step.name)
-                    } else {
-                        .refused("Its process is not stuck on this step. Use the page of the process.")
-                    }
+                let isLatest = latestIDs[attempt.job] == attempt.id
+                standings[attempt.id] = standing(of: attempt, isLatest: isLatest, step: step, process: details.summary)
             }
         }
         return standings
+    }
+
+    /// - Parameter isLatest: Whether no later attempt of the same job exists.
+    private static func standing(
+        of attempt: StepReport.Attempt,
+        isLatest: Bool,
+        step: StepReport,
+        process: ProcessSummary
+    ) -> Standing {
+        if attempt.outcome == .running { return .awaited }
+        guard isLatest else { return .refused("Its process has already retried the step.") }
+        guard attempt.outcome == .failed || attempt.outcome == .inDoubt else {
+            return .refused("It is a step that has succeeded. Use the page of its process.")
+        }
+
+        let isStuckOnStep = process.status == .stuck && step.state.job.status == .failed && !step.definition.isOptional
+        guard isStuckOnStep else {
+            return .refused("Its process is not stuck on this step. Use the page of the process.")
+        }
+        return .retryable(process: process.id, step: step.name)
     }
 }

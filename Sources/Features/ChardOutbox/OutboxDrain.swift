@@ -26,6 +26,15 @@ final class OutboxDrain {
         let error: BrokerError
     }
 
+    /// What the drain does about a task that has failed.
+    private enum Recovery {
+        /// The row stays in the outbox for the next scan.
+        case retry
+        case reject(OutboxTable.Refusal)
+        /// A new declaration does not help, so the task has failed with this error.
+        case unresolved(BrokerError)
+    }
+
     /// A slow transaction commits rows with lower IDs than those already read, so the scan restarts this often.
     private static let batchesPerScan = 20
     /// While a destination is held, the delay between two scans is this many times the duration of a scan.
@@ -110,7 +119,7 @@ final class OutboxDrain {
             lastID = lastRow.id
 
             // The broker works on this batch while the previous one is deleted and the next one is read.
-            inFlight.append(try await publish(rows, built: built))
+            inFlight.append(try await publish(rows: rows, built: built))
             if inFlight.count > 1 { try await settle(inFlight.removeFirst()) }
 
             // A destination that was released must continue with its oldest row, which takes a new scan.
@@ -148,7 +157,7 @@ final class OutboxDrain {
     }
 
     /// Turns rows into tasks, declares their queues and starts publishing them.
-    private func publish(_ rows: [OutboxRow], built: AppResults?) async throws -> Batch {
+    private func publish(rows: [OutboxRow], built: AppResults?) async throws -> Batch {
         var tasks: [OutboxTask] = []
         var invalid: [OutboxTable.Refusal] = []
         tasks.reserveCapacity(rows.count)
@@ -157,7 +166,10 @@ final class OutboxDrain {
                 var task = try OutboxTask(row, celery, built: try built?[index].get())
                 if row.created <= takeoverTime || possiblyDelivered.contains(row.id) { task.markAsRepeat() }
                 tasks.append(task)
-            } catch  where !(error is SigningError) {
+            } catch let error as SigningError {
+                // The row is not at fault, so it must not be rejected.
+                throw error
+            } catch {
                 invalid.append(OutboxTable.Refusal(id: row.id, label: row.label, reason: "\(error)"))
             }
         }
@@ -166,11 +178,11 @@ final class OutboxDrain {
         for messages in tasks.compactMap(\.built) {
             try await messages.publishFurtherTasks(with: celery)
         }
-        return try await publish(tasks, invalid: invalid)
+        return try await beginPublishing(tasks, invalid: invalid)
     }
 
     /// Starts publishing tasks, and does not wait for their confirms.
-    private func publish(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) async throws -> Batch {
+    private func beginPublishing(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) async throws -> Batch {
         try lock.check()
         let timeout = celery.configuration.broker.publishTimeout
         let confirms = await celery.publisher.begin(tasks.map(\.message), timeout: timeout)
@@ -184,7 +196,7 @@ final class OutboxDrain {
         for var task in tasks {
             try Task.checkCancellation()
             task.markAsRepeat()
-            try await settle(try await publish([task]), isAlone: true)
+            try await settle(try await beginPublishing([task]), isAlone: true)
         }
     }
 
@@ -201,7 +213,7 @@ final class OutboxDrain {
 
         let refused: [OutboxTable.Refusal]
         do {
-            refused = try await batch.invalid + handle(failures, isAlone: isAlone)
+            refused = try await batch.invalid + resolve(failures, isAlone: isAlone)
         } catch {
             try await removeRows(sent: sent, refused: batch.invalid)
             throw error
@@ -214,39 +226,54 @@ final class OutboxDrain {
     ///
     /// - Returns: The tasks that can never be published.
     /// - Throws: If the broker is unreachable, so that another relay can try.
-    private func handle(_ failures: [PublishFailure], isAlone: Bool) async throws -> [OutboxTable.Refusal] {
+    private func resolve(_ failures: [PublishFailure], isAlone: Bool) async throws -> [OutboxTable.Refusal] {
         if failures.contains(where: \.error.endsConnection) { _ = try await celery.checkBroker() }
 
         var refused: [OutboxTable.Refusal] = []
         var declared: Set<MessageTopology> = []
         for failure in failures {
-            let task = failure.task
-            var error = failure.error
-            // The queue or exchange may have been deleted, so it is declared again and the row gets another attempt.
-            if error.isMissingDestination, returned.insert(task.row.id).inserted {
-                if declared.contains(task.topology) { continue }
-                guard let declarationError = try await declarations.declare(task.topology) else {
-                    declared.insert(task.topology)
-                    // Later rows for the same queue must not overtake this one.
-                    if task.message.exchange.isEmpty { needsNewScan = true }
-                    continue
-                }
-                if declarationError.isRefusal {
-                    refused.append(task.refusal(declarationError))
-                    continue
-                }
-                returned.remove(task.row.id)
-                error = declarationError
+            switch try await redeclareIfMissing(after: failure, declared: &declared) {
+            case .retry:
+                continue
+            case .reject(let refusal):
+                refused.append(refusal)
+            case .unresolved(let error):
+                if let refusal = holdOrReject(failure.task, after: error, isAlone: isAlone) { refused.append(refusal) }
             }
-            if let refusal = handle(error, of: task, isAlone: isAlone) { refused.append(refusal) }
         }
         return refused
+    }
+
+    /// Declares the task's queue or exchange again if it may have been deleted. Each row gets one such attempt.
+    ///
+    /// - Parameter declared: What has been declared for earlier tasks of the same batch.
+    private func redeclareIfMissing(
+        after failure: PublishFailure,
+        declared: inout Set<MessageTopology>
+    ) async throws -> Recovery {
+        let task = failure.task
+        guard failure.error.isMissingDestination, returned.insert(task.row.id).inserted else {
+            return .unresolved(failure.error)
+        }
+        if declared.contains(task.topology) { return .retry }
+
+        if let error = try await declarations.declare(task.topology) {
+            if error.isRefusal { return .reject(task.refusal(error)) }
+            // A temporary error does not use up the row's attempt.
+            returned.remove(task.row.id)
+            return .unresolved(error)
+        }
+
+        declared.insert(task.topology)
+        // Later rows for the same queue must not overtake this one.
+        if task.message.exchange.isEmpty { needsNewScan = true }
+        return .retry
     }
 
     /// Holds the destination after a temporary error. After a permanent one, rejects the task or makes it a suspect.
     ///
     /// - Returns: A refusal if the task itself has certainly caused a permanent error.
-    private func handle(_ error: BrokerError, of task: OutboxTask, isAlone: Bool) -> OutboxTable.Refusal? {
+    private func holdOrReject(_ task: OutboxTask, after error: BrokerError, isAlone: Bool) -> OutboxTable.Refusal? {
         guard error.isRefusal else {
             possiblyDelivered.insert(task.row.id)
             status.holds.hold(task.row, after: error)

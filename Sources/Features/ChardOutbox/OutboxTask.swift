@@ -5,8 +5,7 @@ import ChardStores
 /// A row of the outbox as a message.
 ///
 /// RabbitMQ closes the channel or the connection for some invalid messages, and the confirms of their neighbours are
-/// lost.
-/// Such rows are therefore rejected here, before they are published.
+/// lost. Such rows are therefore rejected here, before they are published.
 struct OutboxTask: Sendable {
     /// Why a row cannot become a message.
     struct Invalid: Error, CustomStringConvertible {
@@ -16,11 +15,13 @@ struct OutboxTask: Sendable {
     }
 
     /// RabbitMQ's longest TTL: ten years.
-    private static let longestExpiry = 315_360_000.0
+    private static let maxExpirySeconds = 315_360_000.0
     /// The years 1 to 9999, which Python can represent.
-    private static let validTimes = -62_135_596_800.0..<253_402_300_800.0
+    private static let validSecondsSince1970 = -62_135_596_800.0..<253_402_300_800.0
     /// The properties must fit into one frame of 128 KiB, with room for the token and the repeat header.
-    private static let largestProperties = 130_900
+    private static let maxPropertiesBytes = 130_900
+    /// AMQP's limit for a routing key and for the name of an exchange.
+    private static let maxNameBytes = 255
 
     let row: OutboxRow
     /// The queue or exchange that must exist before the message is published.
@@ -65,10 +66,9 @@ struct OutboxTask: Sendable {
     /// The call for the Python app to build. It is nil unless the row comes from SQL, is valid, and names a task whose
     /// message the app builds.
     static func appCall(for row: OutboxRow, _ celery: Celery) -> AppCall? {
-        guard let args = row.args, celery.appSender?.builds(row.name) == true,
-            let call = try? call(row, args: args, ttl: try timeToLive(row)),
-            let queue = try? celery.outgoing(call).queue
-        else { return nil }
+        guard let args = row.args, let sender = celery.appSender, sender.builds(row.name) else { return nil }
+        guard let call = try? call(row, args: args, ttl: try timeToLive(row)) else { return nil }
+        guard let queue = try? celery.outgoing(call).queue else { return nil }
         return AppCall(call, id: call.options.id ?? row.taskID, headers: call.options.headers, queue: queue)
     }
 
@@ -80,10 +80,10 @@ struct OutboxTask: Sendable {
     }
 
     private static func checkLimits(of message: BrokerMessage) throws {
-        guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
+        guard message.routingKey.utf8.count <= maxNameBytes, message.exchange.utf8.count <= maxNameBytes else {
             throw Invalid("the name of the queue or exchange is longer than 255 bytes")
         }
-        guard message.properties.count <= Self.largestProperties else {
+        guard message.properties.count <= Self.maxPropertiesBytes else {
             throw Invalid("the headers are larger than 128 KiB; pass large values as arguments")
         }
     }
@@ -91,7 +91,7 @@ struct OutboxTask: Sendable {
     private static func timeToLive(_ row: OutboxRow) throws -> Duration? {
         guard let expires = row.expires else { return nil }
         let seconds = max(0, expires - WallClock.seconds)
-        guard seconds <= longestExpiry else {
+        guard seconds <= maxExpirySeconds else {
             throw Invalid("expires is more than ten years away, which is RabbitMQ's limit")
         }
         return .microseconds(Int64(seconds * 1e6))
@@ -108,7 +108,7 @@ struct OutboxTask: Sendable {
         options.id = options.headers["id"]?.stringValue ?? row.taskID
         options.queue = row.queue
         if let eta = row.eta {
-            guard validTimes.contains(eta) else { throw Invalid("eta must be between the years 1 and 9999") }
+            guard validSecondsSince1970.contains(eta) else { throw Invalid("eta must be between the years 1 and 9999") }
             options.eta = Timestamp(microsecondsSince1970: Int64((eta * 1e6).rounded()))
         }
         options.expires = ttl

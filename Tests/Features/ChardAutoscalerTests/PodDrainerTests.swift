@@ -26,7 +26,7 @@ struct PodDrainerTests {
         var drainer: PodDrainer {
             PodDrainer { command, nodes in
                 for node in self.racing.withLock({ $0 }) { self.tasks.withLock { $0[node] = 1 } }
-                self.drained.withLock { if command == "drain" { $0.formUnion(nodes) } else { $0.subtract(nodes) } }
+                self.drained.withLock { if command == .drain { $0.formUnion(nodes) } else { $0.subtract(nodes) } }
                 let tasks = self.tasks.withLock { $0 }
                 return Dictionary(
                     uniqueKeysWithValues: nodes.map { ($0, CeleryValue.map(["idle": .bool(tasks[$0] == 0)])) }

@@ -70,6 +70,9 @@ package struct StuckDelays: Sendable {
 }
 
 extension StuckDelays {
+    /// This is slightly longer than the interval at which RabbitMQ counts messages.
+    private static let readingIntervalSeconds = 5.5
+
     /// The findings of `chard check` about stuck delays. While messages are in transit, it takes two more readings,
     /// because RabbitMQ counts them every 5 s.
     ///
@@ -82,7 +85,7 @@ extension StuckDelays {
         management: RabbitMQManagement,
         virtualHost: String
     ) async throws -> [SettingsCheck.Finding] {
-        let interval = 5.5
+        let interval = readingIntervalSeconds
         var delays = StuckDelays()
         let gates = Set(targets.map { DelayGate(target: $0).name })
         delays.observe(first.filter { !$0.name.hasPrefix(DelayGate.prefix) || gates.contains($0.name) }, now: 0)

@@ -9,6 +9,17 @@ package struct RedisBrokerFacts: Sendable {
         let type: String
     }
 
+    /// A command with its arguments, whose permission is tested without running it.
+    private struct Call: Equatable {
+        let words: [String]
+
+        init(_ words: [String]) { self.words = words }
+
+        var command: String { words[0] }
+        /// The key or the channel.
+        var target: String { words[1] }
+    }
+
     /// The reply to `INFO`, or nil if the user may not ask for it.
     var info: String?
     /// The setting `save`. It is nil if it is unknown, because managed servers often disable `CONFIG`.
@@ -39,24 +50,25 @@ package struct RedisBrokerFacts: Sendable {
         let replies = try await client.pipeline(commands, timeout: Self.timeout)
         self.init(info: replies[0].text)
         scriptError = replies[1].firstError?.description
+        let connectionID = replies[2].integer
 
-        if info?.contains("aof_enabled:0") == true {
+        if let info, info.contains("aof_enabled:0") {
             let reply = try await client.pipeline([RedisCommand("CONFIG", "GET", "save")], timeout: Self.timeout)
             snapshots = reply.first?.array?.last?.text
         }
-        canWake = try await Self.isTracking(client, id: replies[2].integer)
-        if scriptError == nil { try await readPermissions(client, usage) }
-        try await readKeys(client, usage)
+        canWake = try await Self.tryTracking(on: client, connectionID: connectionID)
+        if scriptError == nil { try await readPermissions(for: usage, on: client) }
+        try await readKeys(for: usage, on: client)
     }
 
     /// Whether a key of the queue has the wrong type, so that the queue cannot be read.
     package func isUnusable(_ queue: String) -> Bool { wrongKeys.contains { $0.key.queue == queue } }
 
-    /// Whether client tracking can be switched on for the connection with this ID.
-    private static func isTracking(_ client: RedisClient, id: Int?) async throws(RedisError) -> Bool {
-        guard let id else { return false }
+    /// Switches client tracking on and off again for this connection, and returns whether that has worked.
+    private static func tryTracking(on client: RedisClient, connectionID: Int?) async throws(RedisError) -> Bool {
+        guard let connectionID else { return false }
         let commands = [
-            RedisCommand("CLIENT", "TRACKING", "ON", "REDIRECT", id, "OPTIN"),
+            RedisCommand("CLIENT", "TRACKING", "ON", "REDIRECT", connectionID, "OPTIN"),
             RedisCommand("CLIENT", "CACHING", "YES"),
             RedisCommand("CLIENT", "TRACKING", "OFF"),
         ]
@@ -64,31 +76,45 @@ package struct RedisBrokerFacts: Sendable {
     }
 
     /// The calls that the user may not make. A command that is renamed or disabled is an error, and counts as denied.
-    private static func denied(_ calls: [[String]], on client: RedisClient) async throws(RedisError) -> [[String]] {
+    private static func denied(_ calls: [[String]], on client: RedisClient) async throws(RedisError) -> [Call] {
         let script = RedisScript.permits.source
         let commands = calls.map { RedisCommand("EVAL", arguments: [script, "0"] + $0) }
         let replies = try await client.pipeline(commands, timeout: timeout)
-        return zip(calls, replies).filter { _, reply in reply.integer != 1 }.map { call, _ in call }
+        return zip(calls, replies).compactMap { call, reply in reply.integer == 1 ? nil : Call(call) }
     }
 
-    private mutating func readPermissions(_ client: RedisClient, _ usage: RedisBrokerUsage) async throws(RedisError) {
-        // Redis does not say whether it denies the command or the key. If it denies all commands, it is the key.
-        let keyed = usage.commands.filter { $0.contains(usage.sampleKey) }
-        var commands = try await Self.denied(usage.commands, on: client)
-        if keyed.allSatisfy(commands.contains) { commands.removeAll(where: keyed.contains) }
-        missing = commands.map { "command \($0[0])" }
+    private mutating func readPermissions(
+        for usage: RedisBrokerUsage,
+        on client: RedisClient
+    ) async throws(RedisError) {
+        let commands = try await Self.deniedCommands(of: usage, on: client)
+        missing = commands.map { "command \($0)" }
 
-        // SMOVE needs to read and write its keys, so it tests both permissions.
-        if !commands.contains(where: { $0[0] == "SMOVE" }) {
-            let calls = usage.keys.map { ["SMOVE", $0.name, $0.name, ""] }
-            let keys = try await Self.denied(calls, on: client).map { $0[1] }
+        // The keys are tested with SMOVE, which needs to read and write them.
+        if !commands.contains("SMOVE") {
+            let moves = usage.keys.map { ["SMOVE", $0.name, $0.name, ""] }
+            let keys = try await Self.denied(moves, on: client).map(\.target)
             missing += Self.shortestPrefixes(of: keys).map { "keys \(Self.readable($0))*" }
         }
 
-        missing += try await Self.denied(usage.broadcasts, on: client).map { "\($0[0]) on channel \($0[1])" }
-        missingForReplicas = try await Self.denied([["ROLE"], ["WAIT", "0", "0"]], on: client).map { $0[0] }
+        missing += try await Self.denied(usage.broadcasts, on: client).map { "\($0.command) on channel \($0.target)" }
+        missingForReplicas = try await Self.denied([["ROLE"], ["WAIT", "0", "0"]], on: client).map(\.command)
+
         let waking = [["SUBSCRIBE", "__redis__:invalidate", usage.wakeChannel], ["PUBLISH", usage.wakeChannel, ""]]
         if try await !Self.denied(waking, on: client).isEmpty { canWake = false }
+    }
+
+    /// The names of the commands that the user may not run on any key.
+    private static func deniedCommands(
+        of usage: RedisBrokerUsage,
+        on client: RedisClient
+    ) async throws(RedisError) -> [String] {
+        var calls = try await denied(usage.commands, on: client)
+
+        // Redis does not say whether it denies the command or the key. If it denies all commands, it is the key.
+        let callsWithKey = usage.commands.filter { $0.contains(usage.sampleKey) }.map(Call.init)
+        if callsWithKey.allSatisfy(calls.contains) { calls.removeAll(where: callsWithKey.contains) }
+        return calls.map(\.command)
     }
 
     /// The keys that do not start with another one. A rule for such a key, with a star, covers the longer ones.
@@ -99,7 +125,7 @@ package struct RedisBrokerFacts: Sendable {
     }
 
     /// Finds the keys of the wrong type, and counts the parked messages.
-    private mutating func readKeys(_ client: RedisClient, _ usage: RedisBrokerUsage) async throws(RedisError) {
+    private mutating func readKeys(for usage: RedisBrokerUsage, on client: RedisClient) async throws(RedisError) {
         let keys = usage.keys
         let commands = keys.map { RedisCommand("TYPE", $0.name) } + [RedisCommand("HKEYS", usage.queuesKey)]
         let replies = try await client.pipeline(commands, timeout: Self.timeout)

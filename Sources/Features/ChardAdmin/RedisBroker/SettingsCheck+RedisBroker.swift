@@ -9,16 +9,16 @@ extension SettingsCheck {
 
     /// The reasons why no worker can use the server. If there are any, its queues cannot be read either.
     package static func obstacles(_ server: RedisBrokerFacts, url: RedisURL, keyPrefix: String) -> [Finding] {
-        let info = facts(server.info ?? "")
+        let info = RedisBrokerInfo(fields: facts(server.info ?? ""))
         var texts: [String] = []
-        if let version = info["redis_version"], let major = Int(version.prefix { $0 != "." }), major < minRedisVersion {
+        if let version = info.redisVersion, let major = info.majorVersion, major < minRedisVersion {
             texts.append("Redis \(version) is too old for a broker; use Redis 7 or later, or Valkey")
         }
-        if info["role"] == "slave" || info["role"] == "replica" {
-            let primary = [info["master_host"], info["master_port"]].compactMap { $0 }.joined(separator: ":")
+        if info.isReplica {
+            let primary = info.primaryAddress
             texts.append("this server is a replica and rejects tasks; use its primary \(primary), or sentinel://")
         }
-        if info["cluster_enabled"] == "1", !RedisSlot.hasTag(keyPrefix) {
+        if info.isClusterNode, !RedisSlot.hasTag(keyPrefix) {
             texts.append(
                 "this server is a node of a Redis Cluster; use a single server or Sentinel, or put a hash tag such as "
                     + "{celery} in broker.redis.key_prefix (global_keyprefix) and name the node that has its slot"
@@ -35,15 +35,14 @@ extension SettingsCheck {
 
     /// What could lose or delay tasks on a server that workers can use.
     package static func redisBroker(_ server: RedisBrokerFacts, url: RedisURL) -> [Finding] {
-        let info = facts(server.info ?? "")
-        let name = info["valkey_version"].map { "Valkey \($0)" } ?? info["redis_version"].map { "Redis \($0)" }
-        var findings = [brokerFinding(.ok, "\(url): \(name ?? "Redis"), login accepted")]
+        let info = RedisBrokerInfo(fields: facts(server.info ?? ""))
+        var findings = [brokerFinding(.ok, "\(url): \(info.productName), login accepted")]
         if server.info == nil {
             findings.append(
                 brokerFinding(.note, "INFO is not allowed, so the version, memory and persistence are unknown")
             )
         } else {
-            findings += brokerMemory(info) + persistence(info, snapshots: server.snapshots)
+            findings += eviction(info) + freeMemory(info) + persistence(info, snapshots: server.snapshots)
         }
         return findings + optionalPermissions(of: server) + keys(of: server)
     }
@@ -108,60 +107,60 @@ extension SettingsCheck {
         return findings
     }
 
-    /// Findings about eviction and free memory. A `volatile-*` policy is harmless, because the keys that hold tasks
-    /// never expire.
-    private static func brokerMemory(_ info: [String: String]) -> [Finding] {
-        var findings: [Finding] = []
-        let limit = info["maxmemory"].flatMap(Int.init)
-        if let policy = info["maxmemory_policy"], policy.hasPrefix("allkeys") {
-            let when = limit == 0 ? "as soon as a maxmemory is set and reached" : "when memory is low"
-            let text = "maxmemory-policy is \(policy), which deletes whole queues \(when); set it to noeviction"
-            findings.append(brokerFinding(limit == 0 ? .note : .problem, text))
-        } else if info["maxmemory_policy"] == nil {
-            findings.append(brokerFinding(.note, "maxmemory-policy is unknown; make sure that it is noeviction"))
+    /// The finding about eviction, if any. A `volatile-*` policy is harmless, because the keys that hold tasks never
+    /// expire.
+    private static func eviction(_ info: RedisBrokerInfo) -> [Finding] {
+        guard let policy = info.evictionPolicy else {
+            return [brokerFinding(.note, "maxmemory-policy is unknown; make sure that it is noeviction")]
         }
+        guard policy.hasPrefix("allkeys") else { return [] }
 
-        if let limit, limit > 0, let used = info["used_memory"].flatMap(Int.init),
-            Double(used) > nearlyFullShare * Double(limit)
-        {
-            let text =
-                "\(used / 1_000_000) of \(limit / 1_000_000) MB are used, and a full server rejects new tasks; raise "
-                + "maxmemory or drain the queues"
-            findings.append(brokerFinding(.problem, text))
-        }
-        return findings
+        let isUnlimited = info.maxMemoryBytes == 0
+        let when = isUnlimited ? "as soon as a maxmemory is set and reached" : "when memory is low"
+        let text = "maxmemory-policy is \(policy), which deletes whole queues \(when); set it to noeviction"
+        return [brokerFinding(isUnlimited ? .note : .problem, text)]
+    }
+
+    /// A problem if the server is nearly full.
+    private static func freeMemory(_ info: RedisBrokerInfo) -> [Finding] {
+        guard let limit = info.maxMemoryBytes, limit > 0, let used = info.usedMemoryBytes else { return [] }
+        guard Double(used) > nearlyFullShare * Double(limit) else { return [] }
+
+        let text =
+            "\(used / 1_000_000) of \(limit / 1_000_000) MB are used, and a full server rejects new tasks; raise "
+            + "maxmemory or drain the queues"
+        return [brokerFinding(.problem, text)]
     }
 
     /// Findings about what a crash or a restart of the server would lose.
-    private static func persistence(_ info: [String: String], snapshots: String?) -> [Finding] {
-        if info["rdb_last_bgsave_status"] == "err" || info["aof_last_write_status"] == "err" {
-            return [
-                brokerFinding(
-                    .problem,
-                    "Redis cannot write to its disk, so it may reject tasks (MISCONF); check its log"
-                )
-            ]
+    private static func persistence(_ info: RedisBrokerInfo, snapshots: String?) -> [Finding] {
+        if info.hasFailedToSave {
+            let text = "Redis cannot write to its disk, so it may reject tasks (MISCONF); check its log"
+            return [brokerFinding(.problem, text)]
         }
 
-        let fix = "set appendonly yes"
-        let level: Level
-        let text: String
-        switch (info["aof_enabled"], snapshots) {
-        case ("1", _):
+        switch info.appendOnlyFile {
+        case .enabled:
             return []
-        case (nil, _):
-            level = .note
-            text = "persistence is unknown; without an append-only file, a crash loses queued tasks"
-        case (_, ""):
-            level = .problem
-            text = "Redis saves nothing to disk, so a restart loses all queued tasks; \(fix)"
-        case (_, nil):
-            level = .note
-            text = "there is no append-only file and snapshots are unknown, so a crash loses queued tasks; \(fix)"
-        default:
-            level = .note
-            text = "there is no append-only file, so a crash loses the tasks since the last snapshot; \(fix)"
+        case .disabled:
+            return [missingAppendOnlyFile(snapshots: snapshots)]
+        case .unknown:
+            let text = "persistence is unknown; without an append-only file, a crash loses queued tasks"
+            return [brokerFinding(.note, text)]
         }
-        return [brokerFinding(level, text)]
+    }
+
+    /// - Parameter snapshots: The setting `save`, or nil if it is unknown.
+    private static func missingAppendOnlyFile(snapshots: String?) -> Finding {
+        let fix = "set appendonly yes"
+        guard let snapshots else {
+            let text = "there is no append-only file and snapshots are unknown, so a crash loses queued tasks; \(fix)"
+            return brokerFinding(.note, text)
+        }
+        if snapshots.isEmpty {
+            return brokerFinding(.problem, "Redis saves nothing to disk, so a restart loses all queued tasks; \(fix)")
+        }
+        let text = "there is no append-only file, so a crash loses the tasks since the last snapshot; \(fix)"
+        return brokerFinding(.note, text)
     }
 }
