@@ -19,7 +19,7 @@ enum CeleryCommands {
         let unknownMessage = parts.compactMap(\.self).joined(separator: "; ")
 
         if !options.namesApp {
-            let hasApp = ["APP", "CELERY_APP"].contains { variables[$0]?.isEmpty == false }
+            let hasApp = ["APP", "CELERY_APP"].contains { !variables[$0, default: ""].isEmpty }
             guard hasApp || builtIn.contains(command) || command == "flower" else { return }
             guard ModuleSearch("celery").run(interpreter: options.interpreter) == .found else {
                 guard builtIn.contains(command) else { throw ValidationError(unknownMessage) }
@@ -28,9 +28,10 @@ enum CeleryCommands {
                 )
             }
         }
-        throw PythonProgram(interpreter: options.interpreter, arguments: options.forCelery).handOver(
-            unknown: unknownMessage
-        )
+
+        let program = PythonProgram(interpreter: options.interpreter, arguments: options.forCelery)
+        // The call returns only if this process could not be replaced.
+        throw program.handOver(unknown: unknownMessage)
     }
 
     /// Suggests what to do about a command that neither Chard nor Celery has.

@@ -18,7 +18,7 @@ enum CheckStores {
 
         let discover = configuration.consul.discover
         let discovered = Set(
-            discover.shards.keys.map { "postgres:shard:\($0)" } + discover.vectors.keys.map { "vectors:\($0)" }
+            discover.shards.keys.map { shardID($0) } + discover.vectors.keys.map { "vectors:\($0)" }
         )
 
         let checks = servers.map { server in
@@ -49,7 +49,9 @@ enum CheckStores {
         do {
             let condition = try await within(timeout, server.check)
             if let problem = condition.problem { return .init(.problem, subject, "\(problem) \(condition.advice)") }
-            if let problem = await schemaProblem(of: server, configuration) { return .init(.problem, subject, problem) }
+            if let problem = await schemaProblem(of: server, in: configuration) {
+                return .init(.problem, subject, problem)
+            }
             return .init(.ok, subject, condition.summary == "OK" ? address : "\(address): \(condition.summary)")
         } catch {
             let advice = isDiscovered ? "It is only the fallback for Consul's address." : server.server?.advice ?? ""
@@ -59,17 +61,23 @@ enum CheckStores {
     }
 
     /// Returns a problem if the server is a shard that has not been migrated.
-    private static func schemaProblem(of server: Dependency, _ configuration: WorkerConfiguration) async -> String? {
+    private static func schemaProblem(of server: Dependency, in configuration: WorkerConfiguration) async -> String? {
         let shards = configuration.section(ShardSettings.self).layout?.servers ?? []
-        guard let shard = shards.first(where: { server.id.text == "postgres:shard:\($0.name)" }) else { return nil }
+        guard let shard = shards.first(where: { server.id.text == shardID($0.name) }) else { return nil }
 
         let pool = Dependency.pool(shard.url)
         let sql = """
             SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE n.nspname = 'chard' AND c.relname = 'tenant_ranges'
             """
-        let isMissing = (try? await pool.query(sql))?.isEmpty == true
+        let tables = try? await pool.query(sql)
         await pool.close()
-        return isMissing ? TenantError.notMigrated(server: shard.name, reason: "it has no tables").description : nil
+
+        // A query that has failed does not show that the tables are missing.
+        guard let tables, tables.isEmpty else { return nil }
+        return TenantError.notMigrated(server: shard.name, reason: "it has no tables").description
     }
+
+    /// The ID of a shard among the monitor's dependencies.
+    private static func shardID(_ name: String) -> String { "postgres:shard:\(name)" }
 }

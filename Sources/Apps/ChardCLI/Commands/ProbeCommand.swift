@@ -22,6 +22,9 @@ struct ProbeCommand: AsyncParsableCommand {
 
     private static let timeout = Duration.seconds(10)
     private static let maxResponseBytes = 1 << 20
+    /// The HTTP statuses with which a health check responds.
+    private static let passedStatus = 200
+    private static let failedStatus = 503
 
     /// The endpoint to call.
     enum Check: String, ExpressibleByArgument, CaseIterable {
@@ -50,20 +53,20 @@ struct ProbeCommand: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try settings.load()
-        let candidateCalls = try candidateServers.flatMap { try calls(to: $0, configuration) }
+        let candidateCalls = try candidateServers.flatMap { try calls(to: $0, in: configuration) }
 
         var problems: [String] = []
         var advice = "check that the program is running with these settings"
         for call in candidateCalls {
             do {
                 let response = try await call.send()
-                // A health check responds with 200 or 503. Any other status comes from something else.
-                guard [200, 503].contains(response.status) else {
+                // Any other status comes from something that is not a health check.
+                guard response.status == Self.passedStatus || response.status == Self.failedStatus else {
                     problems.append("\(call.url): HTTP \(response.status)")
                     continue
                 }
                 print(String(decoding: response.body, as: UTF8.self))
-                guard response.status == 200 else { throw ExitCode.failure }
+                guard response.status == Self.passedStatus else { throw ExitCode.failure }
                 return
             } catch HTTPCall.Failure.unreachable(let reason) {
                 let problem = "\(call.url): \(reason)"
@@ -102,7 +105,7 @@ struct ProbeCommand: AsyncParsableCommand {
         let tls: TLSSettings?
     }
 
-    private static func listener(of server: Server, _ configuration: WorkerConfiguration) -> Listener {
+    private static func listener(of server: Server, in configuration: WorkerConfiguration) -> Listener {
         switch server {
         case .health:
             let health = configuration.health
@@ -130,8 +133,8 @@ struct ProbeCommand: AsyncParsableCommand {
     }
 
     /// Returns one call for each client certificate to try: the server's own, and then the shared one.
-    private func calls(to server: Server, _ configuration: WorkerConfiguration) throws -> [HTTPCall] {
-        let listener = Self.listener(of: server, configuration)
+    private func calls(to server: Server, in configuration: WorkerConfiguration) throws -> [HTTPCall] {
+        let listener = Self.listener(of: server, in: configuration)
         guard let port = port ?? listener.port, port != 0 else {
             throw Failure(description: "\(server).port is not a fixed port; set it, or pass --port")
         }

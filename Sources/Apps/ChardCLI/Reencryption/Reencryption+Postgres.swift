@@ -38,7 +38,7 @@ extension Reencryption {
             let endPage = firstPage + Self.pagesPerQuery
             for row in try await pool.query(select, [.text("(\(firstPage),0)"), .text("(\(endPage),0)")]) {
                 let old = try row.bytes(1)
-                guard let new = replacement(for: old, in: "PostgreSQL") else { continue }
+                guard let new = countAndReencrypt(old, in: "PostgreSQL") else { continue }
                 _ = try await pool.query(update, [.text(try row.text(0)), .bytes(old), .bytes(new)])
             }
         }

@@ -44,7 +44,7 @@ final class Reencryption {
     /// left alone.
     ///
     /// - Returns: The new value, or nil if nothing in it changes.
-    func replacement(for value: [UInt8], in store: String) -> [UInt8]? {
+    func countAndReencrypt(_ value: [UInt8], in store: String) -> [UInt8]? {
         var replaced: [UInt8]?
         // Replacing from the end keeps the earlier ranges valid.
         for (range, id) in Ciphertext.all(in: value).reversed() {

@@ -40,15 +40,17 @@ enum StackInspection {
 
     /// Returns a reply with its frames decrypted, or with a clearer error for an older worker.
     private static func readable(_ reply: CeleryValue) -> CeleryValue {
-        if reply["error"]?.stringValue?.hasPrefix("KeyError") == true {
+        if let error = reply["error"]?.stringValue, error.hasPrefix("KeyError") {
             return ["error": "this worker runs an older release of Chard, which does not report stacks"]
         }
         guard let entries = reply.arrayValue else { return reply }
-        let decrypted = entries.map { entry -> CeleryValue in
-            let fields = entry.mapValue ?? [:]
-            return .map(fields.merging(TaskStack(reply: entry).fields()) { _, decrypted in decrypted })
-        }
-        return .array(decrypted)
+        return .array(entries.map(decrypted))
+    }
+
+    /// Returns the entry of one task with its encrypted fields replaced.
+    private static func decrypted(_ entry: CeleryValue) -> CeleryValue {
+        let fields = entry.mapValue ?? [:]
+        return .map(fields.merging(TaskStack(reply: entry).fields()) { _, plain in plain })
     }
 
     /// The text below a worker's name. An empty reply and an error look as they do for other commands.

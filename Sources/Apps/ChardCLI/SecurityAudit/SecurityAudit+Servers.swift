@@ -8,12 +8,31 @@ import ChardServices
 
 /// Asks RabbitMQ, Redis and Consul what the configured credentials can do.
 extension SecurityAudit {
+    /// What a Redis server is used for. The raw value is the name of its section in the settings.
+    private enum RedisUse: String {
+        case broker
+        case resultBackend = "result_backend"
+        case state
+    }
+
+    /// A permission in Consul that no part of Chard needs.
+    private struct ExcessivePermission {
+        let permission: ConsulPermission
+        /// What the permission allows, as it reads after "the token can".
+        let ability: String
+
+        init(toWrite resource: String, named name: String = "", ability: String) {
+            permission = ConsulPermission(.write, resource, name)
+            self.ability = ability
+        }
+    }
+
     /// Checks the credentials of every broker URL.
     func broker() async -> [SecurityFinding] {
         var findings: [SecurityFinding] = []
         for url in configuration.broker.urls {
             if let server = url.redis {
-                findings += await redis("broker", server)
+                findings += await redis(at: server, usedFor: .broker)
             } else {
                 findings += await rabbitMQ(url)
             }
@@ -62,13 +81,14 @@ extension SecurityAudit {
         let results = configuration.resultBackend.url
         let state = configuration.state.url
         var findings: [SecurityFinding] = []
-        if let results { findings += await redis("result_backend", results) }
-        if let state, state != results { findings += await redis("state", state) }
+        if let results { findings += await redis(at: results, usedFor: .resultBackend) }
+        if let state, state != results { findings += await redis(at: state, usedFor: .state) }
         return findings
     }
 
     /// Checks one Redis for excessive permissions, anonymous access, and sentinels without a password.
-    private func redis(_ setting: String, _ url: RedisURL) async -> [SecurityFinding] {
+    private func redis(at url: RedisURL, usedFor use: RedisUse) async -> [SecurityFinding] {
+        let setting = use.rawValue
         let client = RedisClient(url: url)
         defer { client.close() }
 
@@ -77,7 +97,7 @@ extension SecurityAudit {
             let excess = try await RedisPrivileges.excess(client, timeout: Self.timeout)
             findings.append(.redisUser(setting, user: url.user, excess: excess))
         } catch {
-            return [setting == "broker" ? .unchecked(setting, error.ofBroker(at: url)) : .unchecked(setting, error)]
+            return [use == .broker ? .unchecked(setting, error.ofBroker(at: url)) : .unchecked(setting, error)]
         }
 
         if await RedisPrivileges.acceptsAnonymous(url, timeout: Self.timeout) {
@@ -100,11 +120,12 @@ extension SecurityAudit {
     /// Checks that Consul enforces ACLs, and that the token has no more permissions than it needs.
     func consul() async -> [SecurityFinding] {
         let excessive = [
-            (permission: ConsulPermission(.write, "acl", ""), ability: "manage ACLs"),
-            (permission: ConsulPermission(.write, "operator", ""), ability: "reconfigure the cluster"),
-            (permission: ConsulPermission(.write, "key", "key-of-another-application"), ability: "write any key"),
-            (
-                permission: ConsulPermission(.write, "service", "service-of-another-application"),
+            ExcessivePermission(toWrite: "acl", ability: "manage ACLs"),
+            ExcessivePermission(toWrite: "operator", ability: "reconfigure the cluster"),
+            ExcessivePermission(toWrite: "key", named: "key-of-another-application", ability: "write any key"),
+            ExcessivePermission(
+                toWrite: "service",
+                named: "service-of-another-application",
                 ability: "register any service"
             ),
         ]
@@ -137,7 +158,7 @@ extension SecurityAudit {
         settings.tokenFile = nil
 
         let missing = try await settings.client()?.within(Self.timeout).missing([changeSettings])
-        guard missing?.isEmpty == true else { return nil }
+        guard let missing, missing.isEmpty else { return nil }
         return SecurityFinding(
             .problem,
             "consul",

@@ -21,7 +21,7 @@ struct BeatEntryArgument: ParsableArguments {
     @discardableResult
     func perform(
         _ request: ScheduleOwnership.Request,
-        _ action: String? = nil,
+        auditedAs action: String? = nil,
         details: String = "",
         confirmation: String? = nil,
         _ work: (BeatControl) async throws -> Void
@@ -65,7 +65,7 @@ struct BeatPauseCommand: AsyncParsableCommand {
         let until = time.map { Timestamp.fromNow($0.duration) }
         let durationText = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
         let confirmation = "Paused the periodic task \(entry.name) \(durationText)."
-        try await entry.perform(.change, "pause", details: reason, confirmation: confirmation) {
+        try await entry.perform(.change, auditedAs: "pause", details: reason, confirmation: confirmation) {
             try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
         }
     }
@@ -81,7 +81,7 @@ struct BeatResumeCommand: AsyncParsableCommand {
     @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.perform(.change, "resume") {
+        try await entry.perform(.change, auditedAs: "resume") {
             guard try await $0.resume(entry.name) else {
                 print("\(entry.name) was not paused")
                 return
@@ -108,7 +108,7 @@ struct BeatTriggerCommand: AsyncParsableCommand {
     var force = false
 
     func run() async throws {
-        try await entry.perform(.send, "trigger", details: force ? "forced" : "") { control in
+        try await entry.perform(.send, auditedAs: "trigger", details: force ? "forced" : "") { control in
             let taskID = try await control.trigger(entry.name, force: force) { blocker in
                 StandardError.write("waiting: \(blocker)")
             }

@@ -23,7 +23,7 @@ struct BeatSetCommand: AsyncParsableCommand {
     var definition: String
 
     func run() async throws {
-        try await entry.perform(.change, "set") {
+        try await entry.perform(.change, auditedAs: "set") {
             try await $0.set(entry.name, to: definition)
             Confirmation.show("Saved the periodic task \(entry.name).")
         }
@@ -40,7 +40,7 @@ struct BeatDeleteCommand: AsyncParsableCommand {
     @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.perform(.change, "delete") { control in
+        try await entry.perform(.change, auditedAs: "delete") { control in
             let isStillDefined = try await control.delete(entry.name)
             if isStillDefined {
                 print("\(entry.name) now uses its definition in queues.yaml")

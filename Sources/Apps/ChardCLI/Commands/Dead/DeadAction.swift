@@ -49,6 +49,12 @@ struct DeadAction: ParsableArguments {
             outcomes.append((queue.name, outcome))
         }
 
+        try await audit(outcomes, verb: verb, participle: participle)
+        try report(outcomes, participle: participle)
+    }
+
+    /// Writes one entry for each queue to the audit log.
+    private func audit(_ outcomes: [QueueOutcome], verb: String, participle: String) async throws {
         let celery = Celery(configuration: try options.settings.load().quiet)
         defer { celery.close() }
         for (queue, outcome) in outcomes {
@@ -61,7 +67,6 @@ struct DeadAction: ParsableArguments {
             )
             await celery.told(record)
         }
-        try report(outcomes, participle: participle)
     }
 
     /// Asks the user, and throws unless the reply is "yes".

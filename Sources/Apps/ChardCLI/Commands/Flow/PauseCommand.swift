@@ -68,9 +68,7 @@ struct PauseCommand: AsyncParsableCommand {
             try await celery.audited("queue-pause", queue ?? "", details: details) {
                 let (_, silentWorkers) = try await QueuePauser(celery).pause(pause)
                 print(pause.id)
-                if !silentWorkers.isEmpty {
-                    StandardError.write("note: \(silentWorkers.joined(separator: ", ")) did not reply")
-                }
+                noteMissingReplies(of: silentWorkers)
             }
         } else {
             try await celery.audited("tasks-pause", redactedPause.subject, details: details) {
@@ -136,12 +134,16 @@ struct ResumeCommand: AsyncParsableCommand {
             guard let (_, silentWorkers) = try await QueuePauser(celery).resume(queue) else {
                 throw CeleryError.notRunning("\"\(paused)\" is not paused; `chard resume` lists the pauses")
             }
-            if !silentWorkers.isEmpty {
-                StandardError.write("note: \(silentWorkers.joined(separator: ", ")) did not reply")
-            }
+            noteMissingReplies(of: silentWorkers)
         }
         output.confirm("Resumed queue \(queue).")
     }
+}
+
+/// Names the workers that did not confirm a command, if there are any.
+private func noteMissingReplies(of workers: [String]) {
+    guard !workers.isEmpty else { return }
+    StandardError.write("note: \(workers.joined(separator: ", ")) did not reply")
 }
 
 extension Pause {

@@ -49,14 +49,14 @@ struct GatewayCommand: AsyncParsableCommand {
         BrokenPipes.ignore()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
 
-        var needsRestart = false
+        var stopReason = StopReason.signal
         do {
             let server = try GatewayServer(celery: celery, settings: gatewaySettings)
             try await server.run { url in
                 print("The gateway is at \(url)")
                 ServiceManager.notifyReady()
                 companion?.begin(server.health, answeringAt: url)
-                needsRestart = await Self.waitForEnd(signals, server.health, celery: celery)
+                stopReason = await Self.waitForStop(signals: signals, health: server.health, celery: celery)
                 server.announceShutdown()
                 await companion?.withdraw()
             }
@@ -66,33 +66,37 @@ struct GatewayCommand: AsyncParsableCommand {
         }
 
         await companion?.end()
-        if needsRestart { await celery.restartProgram() }
+        if stopReason == .changedSettings { await celery.restartProgram() }
+    }
+
+    /// Why the gateway stops serving.
+    private enum StopReason {
+        case signal
+        /// The gateway must restart to use a changed password or settings file.
+        case changedSettings
     }
 
     /// Waits until the gateway should stop.
-    ///
-    /// - Returns: True if the gateway must restart to use a changed password or settings file, and false after a
-    ///   signal.
-    private static func waitForEnd(
-        _ signals: UnixSignalsSequence,
-        _ health: any HealthSource,
+    private static func waitForStop(
+        signals: UnixSignalsSequence,
+        health: any HealthSource,
         celery: Celery
-    ) async -> Bool {
-        let (outcomes, continuation) = AsyncStream.makeStream(of: Bool.self)
+    ) async -> StopReason {
+        let (reasons, continuation) = AsyncStream.makeStream(of: StopReason.self)
         // This task keeps listening, so that a repeated signal does not cut the shutdown short.
         Task {
             for await _ in signals {
                 ShutdownRequest.make()
-                continuation.yield(false)
+                continuation.yield(.signal)
             }
         }
         let restartWatcher = Task {
             let isChanged = await celery.needsRestart("the gateway cannot connect to a server") {
                 await !health.health().isReady
             }
-            if isChanged { continuation.yield(true) }
+            if isChanged { continuation.yield(.changedSettings) }
         }
         defer { restartWatcher.cancel() }
-        return await outcomes.first { _ in true } ?? false
+        return await reasons.first { _ in true } ?? .signal
     }
 }

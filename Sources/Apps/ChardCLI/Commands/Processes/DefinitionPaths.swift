@@ -54,21 +54,24 @@ enum DefinitionPaths {
 
     /// Returns the app's definitions that an argument selects. The result is empty if the argument is a path of YAML
     /// files.
-    static func built(_ argument: String) throws -> [AppDefinition] {
+    static func appDefinitions(selectedBy argument: String) throws -> [AppDefinition] {
         let exists = FileManager.default.fileExists(atPath: argument)
-        guard !exists || argument.hasSuffix(".py") else { return [] }
+        let isYAMLPath = exists && !argument.hasSuffix(".py")
+        if isYAMLPath { return [] }
 
         let selected = AppDefinition.selected(by: argument)
-        guard selected.isEmpty else { return selected }
+        if !selected.isEmpty { return selected }
 
-        guard !exists else {
+        if exists {
             throw ValidationError(
                 PythonApp.current == nil
                     ? "\(argument) is Python; name its app, as in `chard -A proj process …`"
                     : "\(argument) creates no chard_worker.processes.Process"
             )
         }
-        guard !AppDefinition.all.isEmpty else { return [] }
+
+        // Without processes in the app, the argument can only be a path, and its reader reports that it is missing.
+        if AppDefinition.all.isEmpty { return [] }
         let names = Set(AppDefinition.all.compactMap(\.selectors.first)).sorted().joined(separator: ", ")
         throw ValidationError("\(argument) is neither a file nor one of the app's processes: \(names)")
     }

@@ -112,7 +112,11 @@ struct ProcessSignalCommand: ProcessSubcommand {
     }
 
     func run() async throws {
-        let command = ProcessCommand.signal(name, try ProcessOptions.value(value, "the value"), id: signalID)
+        let command = ProcessCommand.signal(
+            name,
+            try ProcessOptions.value(value, describedAs: "the value"),
+            id: signalID
+        )
         try await options.perform(command, on: process.id, as: "signal", details: name)
     }
 }

@@ -59,7 +59,7 @@ struct ProcessRetry: BulkProcessCommand {
     @Option(help: "Corrected input as a JSON object. Other inputs keep their values.") var input: String?
 
     func run() async throws {
-        let input = try input.map { try ProcessOptions.map($0, "--input") }
+        let input = try input.map { try ProcessOptions.map($0, describedAs: "--input") }
         let command = ProcessCommand.retry(step: from, input: input, by: Celery.user)
         let change = BulkChange(
             verb: "retry",
@@ -147,7 +147,11 @@ struct ProcessResolve: ProcessSubcommand {
     @Argument(help: "The step's result, as JSON.") var value = "null"
 
     func run() async throws {
-        let command = ProcessCommand.resolve(step: step, try ProcessOptions.value(value, "the result"), by: Celery.user)
+        let command = ProcessCommand.resolve(
+            step: step,
+            try ProcessOptions.value(value, describedAs: "the result"),
+            by: Celery.user
+        )
         try await options.perform(command, on: process.id, as: "resolve", details: step)
     }
 }

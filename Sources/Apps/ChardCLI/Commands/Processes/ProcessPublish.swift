@@ -26,8 +26,19 @@ struct ProcessPublish: ProcessSubcommand {
     var check = false
 
     func run() async throws {
-        let built = paths.isEmpty ? AppDefinition.all : try paths.flatMap(DefinitionPaths.built)
-        let yamlPaths = try paths.filter { try DefinitionPaths.built($0).isEmpty }
+        let sources = try readSources()
+        guard !check else { return showValid(sources) }
+
+        try await options.withEngine { engine, celery in
+            try await publish(sources, in: engine, celery: celery)
+            await noteUnregisteredTasks(of: sources.map(\.definition), celery: celery)
+        }
+    }
+
+    /// Reads and validates the definitions that the arguments select.
+    private func readSources() throws -> [DefinitionPaths.Source] {
+        let built = paths.isEmpty ? AppDefinition.all : try paths.flatMap(DefinitionPaths.appDefinitions(selectedBy:))
+        let yamlPaths = try paths.filter { try DefinitionPaths.appDefinitions(selectedBy: $0).isEmpty }
         let files = try yamlPaths.flatMap(DefinitionPaths.definitions).filter { !DefinitionPaths.isTest($0) }
         guard !files.isEmpty || !built.isEmpty else {
             throw ValidationError(
@@ -37,27 +48,26 @@ struct ProcessPublish: ProcessSubcommand {
             )
         }
 
-        let sources = try output.reportingProblems { try DefinitionPaths.read(files, and: built) }
-        guard !check else { return showValid(sources) }
+        return try output.reportingProblems { try DefinitionPaths.read(files, and: built) }
+    }
 
-        try await options.withEngine { engine, celery in
-            let titles = sources.map(\.definition.title).joined(separator: ", ")
-            let published = try await celery.audited("process-publish", titles) {
-                try await engine.publish(sources.map { (yaml: $0.yaml, file: $0.file) }, by: Celery.user)
-            }
-
-            var table = TextTable("process", "version", "file", "published")
-            for (source, (definition, isNew)) in zip(sources, published) {
-                table.add(definition.name, definition.version.description, source.file, isNew ? "now" : "before")
-            }
-            options.output.show(table)
-
-            let newCount = published.count { _, isNew in isNew }
-            output.confirm(
-                newCount == 0 ? "All versions were already published." : "Published \(newCount.counted("new version"))."
-            )
-            await noteUnregisteredTasks(of: sources.map(\.definition), celery: celery)
+    /// Publishes the definitions, and shows which of them are new.
+    private func publish(_ sources: [DefinitionPaths.Source], in engine: ProcessEngine, celery: Celery) async throws {
+        let titles = sources.map(\.definition.title).joined(separator: ", ")
+        let published = try await celery.audited("process-publish", titles) {
+            try await engine.publish(sources.map { (yaml: $0.yaml, file: $0.file) }, by: Celery.user)
         }
+
+        var table = TextTable("process", "version", "file", "published")
+        for (source, (definition, isNew)) in zip(sources, published) {
+            table.add(definition.name, definition.version.description, source.file, isNew ? "now" : "before")
+        }
+        output.show(table)
+
+        let newCount = published.count { _, isNew in isNew }
+        output.confirm(
+            newCount == 0 ? "All versions were already published." : "Published \(newCount.counted("new version"))."
+        )
     }
 
     private func showValid(_ sources: [DefinitionPaths.Source]) {
@@ -88,82 +98,5 @@ struct ProcessPublish: ProcessSubcommand {
                 options.output.note("no running worker has registered the task \(task) of \(definition.title)")
             }
         }
-    }
-}
-
-/// `chard process versions`: shows the published definitions.
-struct ProcessVersions: ProcessSubcommand {
-    static let configuration = CommandConfiguration(
-        commandName: "versions",
-        abstract: "List the published versions and the number of unfinished processes of each."
-    )
-
-    @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
-    @OptionGroup var output: JSONOption
-
-    @Argument(help: "Only versions of this process.")
-    var name: String?
-
-    @Flag(help: "Print the source of the latest version instead.")
-    var source = false
-
-    func validate() throws {
-        if source, name == nil { throw ValidationError("--source requires the name of a process") }
-    }
-
-    func run() async throws {
-        try await options.withEngine { engine, _ in
-            let versions = try await engine.definitions(name)
-            if source, let name {
-                guard let latest = versions.first, let (_, yaml) = try await engine.definition(name, latest.version)
-                else {
-                    throw ProcessRefusal("no process named \(name) is published; `chard process versions` lists them")
-                }
-                return print(yaml)
-            }
-
-            var table = TextTable("process", "version", "published", "by", "retired", "open")
-            for entry in versions {
-                table.add(
-                    entry.name,
-                    entry.version.description,
-                    entry.published.iso,
-                    entry.publisher,
-                    entry.retired?.iso ?? "-",
-                    "\(entry.open)"
-                )
-            }
-            options.output.show(table, orElse: "No definitions are published.")
-        }
-    }
-}
-
-/// `chard process retire`: blocks or allows new starts of one version.
-struct ProcessRetire: ProcessSubcommand {
-    static let configuration = CommandConfiguration(
-        commandName: "retire",
-        abstract: "Block new starts of a version. Running processes continue."
-    )
-
-    @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
-    @OptionGroup var output: JSONOption
-
-    @Argument(help: "The name of the process.")
-    var name: String
-
-    @Argument(help: "The version, for example 2.1.0.")
-    var version: String
-
-    @Flag(help: "Allow new starts again.")
-    var undo = false
-
-    func run() async throws {
-        let version = try ProcessOptions.version(version)
-        try await options.withEngine { engine, celery in
-            try await celery.audited(undo ? "process-unretire" : "process-retire", "\(name) \(version)") {
-                try await engine.retire(name, version, isRetired: !undo)
-            }
-        }
-        output.confirm("\(undo ? "Allowed" : "Blocked") new starts of \(name) \(version).")
     }
 }

@@ -12,6 +12,10 @@ struct ProcessShow: ProcessSubcommand {
     )
     /// How many attempts are listed below the table of steps.
     private static let maxAttempts = 50
+    /// The lengths at which a field of the header, a step's result and the text of an event are cut.
+    private static let maxFieldLength = 300
+    private static let maxResultLength = 100
+    private static let maxEventLength = 200
 
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
     @OptionGroup var output: JSONOption
@@ -55,7 +59,7 @@ struct ProcessShow: ProcessSubcommand {
             ("error type", state.errorType?.name),
             ("output", state.output.isNull ? nil : ProcessText.json(state.output)),
         ]
-        for case (let name, let text?) in fields { print("\(name): \(ProcessText.line(text, 300))") }
+        for case (let name, let text?) in fields { print("\(name): \(ProcessText.line(text, maxFieldLength))") }
     }
 
     private static func stepsTable(_ steps: [StepReport], nowMilliseconds: Int) -> TextTable {
@@ -72,7 +76,7 @@ struct ProcessShow: ProcessSubcommand {
                 milliseconds.map { "\(Double($0) / 1000)" } ?? "-",
                 step.queue ?? "-",
                 step.calledID ?? "-",
-                ProcessText.line(error ?? ProcessText.json(step.state.result), 100)
+                ProcessText.line(error ?? ProcessText.json(step.state.result), maxResultLength)
             )
         }
         return table
@@ -96,7 +100,7 @@ struct ProcessShow: ProcessSubcommand {
         for change in details.changes {
             let time = Int(change.time.microsecondsSince1970 / 1000)
             for event in change.events {
-                let text = ProcessText.line(ProcessText.text(event, in: details.definition, at: time), 200)
+                let text = ProcessText.line(ProcessText.text(event, in: details.definition, at: time), maxEventLength)
                 table.add(change.time.iso, event.kind.rawValue, event.job?.description ?? "", text)
             }
         }

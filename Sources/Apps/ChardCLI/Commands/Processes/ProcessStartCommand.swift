@@ -69,7 +69,7 @@ struct ProcessStartCommand: ProcessSubcommand {
             }
 
             if let wait {
-                try await printOutput(of: id, in: engine, waitingUpTo: wait.duration)
+                try await waitForOutput(of: id, in: engine, timeout: wait.duration)
             } else if output.json {
                 CeleryValue.map(["id": .string(id)]).printAsJSON()
             } else {
@@ -82,7 +82,7 @@ struct ProcessStartCommand: ProcessSubcommand {
 
     /// Parses the arguments that describe the process to start.
     private func makeRequest() throws -> ProcessStart {
-        var start = ProcessStart(name, input: try ProcessOptions.map(input, "the input"), project: project)
+        var start = ProcessStart(name, input: try ProcessOptions.map(input, describedAs: "the input"), project: project)
         if let version {
             guard let range = VersionRange(version) else {
                 throw ValidationError("\"\(version)\" is not a version or a range; use 2.1.0, ^2 or ~2.1")
@@ -90,23 +90,18 @@ struct ProcessStartCommand: ProcessSubcommand {
             start.version = range
         }
         if let signal {
-            start.signal = (signal, try ProcessOptions.value(signalValue ?? "null", "--signal-value"), signalID)
+            start.signal = (
+                signal, try ProcessOptions.value(signalValue ?? "null", describedAs: "--signal-value"), signalID
+            )
         }
         return start
     }
 
     /// Waits for a process to end, and prints its output. It throws an exit code if the process has failed or is late.
-    private func printOutput(of id: String, in engine: ProcessEngine, waitingUpTo timeout: Duration) async throws {
+    private func waitForOutput(of id: String, in engine: ProcessEngine, timeout: Duration) async throws {
         let deadline = ContinuousClock.now + timeout
         while let process = try await engine.summary(of: id) {
-            if process.status.isOver {
-                let state = try await engine.process(id)?.state
-                guard process.status == .completed, state?.completedWithoutOutput != true else {
-                    StandardError.write("error: process \(id) \(process.status.rawValue): \(process.reason ?? "")")
-                    throw ExitCode.failure
-                }
-                return print(ProcessText.json(state?.output ?? .null))
-            }
+            if process.status.isOver { return try await printOutput(ofEnded: process, id: id, in: engine) }
 
             guard ContinuousClock.now < deadline else {
                 StandardError.write("error: process \(id) did not end in time; it is \(process.status.rawValue)")
@@ -115,5 +110,16 @@ struct ProcessStartCommand: ProcessSubcommand {
             try await Task.sleep(for: Self.pollInterval)
         }
         throw ProcessMissing(id: id)
+    }
+
+    /// Prints the output of a process, or throws an exit code if it has ended without one.
+    private func printOutput(ofEnded process: ProcessSummary, id: String, in engine: ProcessEngine) async throws {
+        let state = try await engine.process(id)?.state
+        let lacksOutput = state?.completedWithoutOutput ?? false
+        guard process.status == .completed, !lacksOutput else {
+            StandardError.write("error: process \(id) \(process.status.rawValue): \(process.reason ?? "")")
+            throw ExitCode.failure
+        }
+        print(ProcessText.json(state?.output ?? .null))
     }
 }

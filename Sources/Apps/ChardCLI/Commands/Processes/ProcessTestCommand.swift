@@ -45,11 +45,7 @@ struct ProcessTestCommand: ParsableCommand {
     var stubs: [String] = []
 
     func run() throws {
-        var paths = paths
-        // Beside tests, a Python file only adds its definitions.
-        if paths.count > 1 {
-            try paths.removeAll { try $0.hasSuffix(".py") && !DefinitionPaths.built($0).isEmpty }
-        }
+        let paths = try pathsToRun()
         guard !paths.isEmpty else { throw ValidationError("name the tests, or one definition for a dry run") }
 
         guard let definition = try paths.filter(Self.namesDefinition).first else {
@@ -68,9 +64,17 @@ struct ProcessTestCommand: ParsableCommand {
         try dryRun(definition)
     }
 
+    /// The arguments without the Python files that accompany others. Those only add their definitions.
+    private func pathsToRun() throws -> [String] {
+        guard paths.count > 1 else { return paths }
+        return try paths.filter { path in
+            try !path.hasSuffix(".py") || DefinitionPaths.appDefinitions(selectedBy: path).isEmpty
+        }
+    }
+
     /// Whether an argument is a definition, as opposed to a test file or a folder of them.
     private static func namesDefinition(_ argument: String) throws -> Bool {
-        if try !DefinitionPaths.built(argument).isEmpty { return true }
+        if try !DefinitionPaths.appDefinitions(selectedBy: argument).isEmpty { return true }
         return try !DefinitionPaths.isFolder(argument) && !DefinitionPaths.isTest(argument)
     }
 
@@ -82,7 +86,9 @@ struct ProcessTestCommand: ParsableCommand {
         for file in try paths.flatMap(Self.testFiles(at:)) {
             do {
                 let tests = try ProcessTestFile(try DefinitionPaths.text(file), file: file)
-                cases += try tests.cases(with: try library.definitions(beside: file, and: tests.definitionPaths))
+                cases += try tests.cases(
+                    with: try library.definitions(forFile: file, additionalPaths: tests.definitionPaths)
+                )
             } catch let error as DefinitionProblems {
                 problems += error.problems.filter { !problems.contains($0) }
             }
@@ -113,16 +119,20 @@ struct ProcessTestCommand: ParsableCommand {
             ])
             report.printAsJSON()
         } else {
-            for result in results {
-                print("\(result.isPassed ? "ok  " : "FAIL")  \(result.file): \(result.name)")
-                for failure in result.failures { print("      \(failure)") }
-                guard verbose || !result.isPassed else { continue }
-                let timeline = result.lines(limit: verbose ? nil : Self.maxTimelineLines)
-                print("\n" + timeline.map { "      \($0)\n" }.joined())
-            }
+            for result in results { show(result) }
             print("\(results.count - failed) passed, \(failed) failed")
         }
         if failed > 0 { throw ExitCode.failure }
+    }
+
+    /// Prints one case, with its timeline if it has failed or `--verbose` is set.
+    private func show(_ result: ProcessTestResult) {
+        print("\(result.isPassed ? "ok  " : "FAIL")  \(result.file): \(result.name)")
+        for failure in result.failures { print("      \(failure)") }
+        guard verbose || !result.isPassed else { return }
+
+        let timeline = result.lines(limit: verbose ? nil : Self.maxTimelineLines)
+        print("\n" + timeline.map { "      \($0)\n" }.joined())
     }
 
     private func dryRun(_ file: String) throws {
@@ -146,70 +156,39 @@ struct ProcessTestCommand: ParsableCommand {
         guard parts.count == 2 else {
             throw ValidationError("--stub must name a step and its result, as in charge='{\"id\": 7}'")
         }
-        return (parts[0], try ProcessOptions.value(parts[1], "the result of --stub \(parts[0])"))
+        return (parts[0], try ProcessOptions.value(parts[1], describedAs: "the result of --stub \(parts[0])"))
     }
 
     /// Builds the test case for the latest version of the one process that the argument selects.
     private func dryRunCase(of file: String, stubResults: [(String, CeleryValue)]) throws -> ProcessTestCase {
-        let built = try DefinitionPaths.built(file)
+        let built = try DefinitionPaths.appDefinitions(selectedBy: file)
         let versions = try DefinitionPaths.read(built.isEmpty ? [file] : [], and: built).map(\.definition)
         let names = Set(versions.map(\.name)).sorted()
         guard names.count == 1, let definition = versions.max(by: { $0.version < $1.version }) else {
             throw ValidationError("a dry run takes one process; add its name: \(names.joined(separator: ", "))")
         }
 
-        // Other definitions are only read if this one has subprocesses.
-        var others: [ProcessDefinition] = []
-        if definition.steps.contains(where: { $0.kind == "process" }) {
-            if built.isEmpty {
-                var library = DefinitionLibrary()
-                others = try library.definitions(beside: file, and: [])
-            } else {
-                others = try DefinitionPaths.read([], and: AppDefinition.all).map(\.definition)
-            }
-        }
-
+        let others = try Self.possibleSubprocesses(of: definition, file: file, isFromApp: !built.isEmpty)
         return try ProcessTestCase(
             dryRunOf: definition,
             file: file,
             others: others,
-            input: try ProcessOptions.map(input ?? "{}", "--input"),
+            input: try ProcessOptions.map(input ?? "{}", describedAs: "--input"),
             results: stubResults,
             now: Int(Timestamp.fromNow(.zero).microsecondsSince1970 / 1000)
         )
     }
-}
 
-/// The definitions that tests can use. Each folder is read once.
-private struct DefinitionLibrary {
-    /// The definitions that have been read, by their folder and additional paths.
-    private var cache: [[String]: [ProcessDefinition]] = [:]
+    /// The definitions that a dry run can start as subprocesses. None are read unless the definition has such a step.
+    private static func possibleSubprocesses(
+        of definition: ProcessDefinition,
+        file: String,
+        isFromApp: Bool
+    ) throws -> [ProcessDefinition] {
+        guard definition.steps.contains(where: { $0.kind == "process" }) else { return [] }
+        if isFromApp { return try DefinitionPaths.read([], and: AppDefinition.all).map(\.definition) }
 
-    /// Returns the app's definitions, those in the file's folder and its subfolders, and those in `paths`, which are
-    /// relative to that folder.
-    mutating func definitions(beside file: String, and paths: [String]) throws -> [ProcessDefinition] {
-        let parent = NSString(string: file).deletingLastPathComponent
-        let folder = parent.isEmpty ? "." : parent
-        let cacheKey = [folder] + paths
-        if let definitions = cache[cacheKey] { return definitions }
-
-        var files = try DefinitionPaths.yamlFiles(in: folder).filter(Self.isDefinition)
-        for path in paths {
-            do {
-                files += try DefinitionPaths.definitions(DefinitionPaths.join(folder, path))
-            } catch {
-                throw DefinitionProblems([DefinitionProblem(file: file, line: nil, text: "definitions: \(error)")])
-            }
-        }
-
-        let definitions = try DefinitionPaths.read(files, and: AppDefinition.all).map(\.definition)
-        cache[cacheKey] = definitions
-        return definitions
-    }
-
-    /// Whether a file has the top-level key `process`. The folder may also contain other YAML, such as `queues.yaml`.
-    private static func isDefinition(_ file: String) -> Bool {
-        guard !DefinitionPaths.isTest(file), let text = try? DefinitionPaths.text(file) else { return false }
-        return text.range(of: #"(?m)(^|^\{.*)["']?\bprocess["']?\s*:"#, options: .regularExpression) != nil
+        var library = DefinitionLibrary()
+        return try library.definitions(forFile: file, additionalPaths: [])
     }
 }
