@@ -39,7 +39,7 @@ extension ProcessEngine {
             // All engines insert in the same order, so that concurrent transactions cannot deadlock.
             let order = candidates.indices.sorted { candidates[$0].definition.title < candidates[$1].definition.title }
             for index in order {
-                results[index] = try await candidates[index].publish(by: publisher, connection)
+                results[index] = try await candidates[index].publish(by: publisher, on: connection)
             }
             // An earlier attempt may have committed without waiting for the replicas.
             if !results.contains(where: \.isNew) { _ = try await connection.pipeline([.waitForReplicas]) }
@@ -63,8 +63,11 @@ extension ProcessEngine {
     ///
     /// - Returns: Its status afterwards.
     @discardableResult
-    package func migrate(_ id: String, to version: SemanticVersion, by user: String) async throws -> ProcessState.Status
-    {
+    package func migrate(
+        _ id: String,
+        to version: SemanticVersion,
+        by user: String
+    ) async throws -> ProcessState.Status {
         guard let name = try await summary(of: id)?.name else { throw ProcessMissing(id: id) }
         guard let (definition, _) = try await definition(name, version) else {
             throw ProcessRefusal("there is no version \(version) of \(name); publish it first")
@@ -140,7 +143,7 @@ private struct Candidate {
     /// Inserts the definition, or returns the published one if it has the same content.
     func publish(
         by publisher: String,
-        _ connection: PostgresConnection
+        on connection: PostgresConnection
     ) async throws -> (ProcessDefinition, isNew: Bool) {
         let key: [PostgresValue] = [.text(definition.name), .text(definition.version.description)]
         if problems == nil {

@@ -36,7 +36,7 @@ extension RandomWorld {
     }
 
     private mutating func decide(about process: Process, _ id: String) -> Bool {
-        if let held = process.state.formers.values.first(where: { $0.fate == .held }) {
+        if let held = process.state.formerJobs.values.first(where: { $0.fate == .held }) {
             // Only `set` gets here, whose two successes are one effect.
             return perform(.skip(step: held.job.step, by: "ann"), on: id)
         }
@@ -47,7 +47,9 @@ extension RandomWorld {
             commands += failed.map { .skip(step: $0.name, by: "ann") }
         }
         // `skip` would then claim that the compensation was done by hand.
-        let isWaiting = process.state.formers.values.contains { $0.state.undoTries >= ProcessMachine.maxUndoFailures }
+        let isWaiting = process.state.formerJobs.values.contains {
+            $0.state.undoTries >= ProcessMachine.maxUndoFailures
+        }
         return !isWaiting && commands.shuffled(using: &random).contains { perform($0, on: id) }
     }
 
@@ -58,7 +60,7 @@ extension RandomWorld {
         whims -= 1
         // For these, `skip` would claim that a compensation was done by hand.
         let isUndoing =
-            process.state.outcome != nil || process.state.formers.values.contains { $0.job.step == step.name }
+            process.state.outcome != nil || process.state.formerJobs.values.contains { $0.job.step == step.name }
         switch Int.random(in: 0..<3, using: &random) {
         case 0: perform(.cancel(by: "ann", reason: nil), on: Self.root)
         case 1 where !isUndoing: perform(.skip(step: step.name, by: "ann"), on: Self.root)

@@ -81,7 +81,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     @discardableResult
     public func `catch`(_ errors: String..., with handler: some ProcessStepReference) -> Self {
         var branches = builder.steps[index].content["catch"]?.mapValue ?? [:]
-        for error in errors.isEmpty ? [ErrorType.any] : errors where branches[error] == nil {
+        for error in errors.isEmpty ? [ErrorType.wildcardPattern] : errors where branches[error] == nil {
             branches[error] = .string(handler.name)
         }
         return with("catch", .map(branches))

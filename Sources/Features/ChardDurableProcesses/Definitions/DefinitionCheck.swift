@@ -6,42 +6,6 @@ package enum DefinitionCheck {
         package var text: String
     }
 
-    /// Adds to each step's `after` the steps that it depends on implicitly.
-    package static func linked(_ steps: [StepDefinition]) -> [StepDefinition] {
-        let names = Set(steps.map(\.name))
-        var linked = steps.map { linking($0, among: steps, names: names) }
-
-        // A step outside a loop must not use the results of a round that may be repeated.
-        for (lastStep, body) in StepGraph(linked).bodies.sorted(by: { $0.key < $1.key }) {
-            for index in linked.indices {
-                let step = linked[index]
-                guard !body.contains(step.name), step.after.contains(where: body.contains) else { continue }
-                linked[index].link(lastStep, onlyObserves: true)
-            }
-        }
-        return linked
-    }
-
-    /// Makes a step depend on the steps whose errors it handles, on its candidates, and on the steps that it refers to.
-    private static func linking(
-        _ step: StepDefinition,
-        among steps: [StepDefinition],
-        names: Set<String>
-    ) -> StepDefinition {
-        var step = step
-        for other in steps where other.hasHandler(step.name) {
-            step.link(other.name)
-        }
-        for candidate in step.candidates {
-            step.link(candidate)
-        }
-        let paths = step.paths + (step.loop?.until.paths ?? [])
-        for path in paths where names.contains(path.root) && path.root != step.name {
-            step.link(path.root, onlyObserves: path.keys.first != "result")
-        }
-        return step
-    }
-
     /// All mistakes of a definition whose steps are linked.
     package static func findings(_ definition: ProcessDefinition) -> [Finding] {
         let paths = PathCheck(definition)
@@ -75,7 +39,7 @@ package enum DefinitionCheck {
         }
 
         // Only one step of a cycle reports it.
-        if let cycle = cycle(from: step.name, definition), cycle.min() == step.name {
+        if let cycle = cycle(from: step.name, in: definition), cycle.min() == step.name {
             problems.append("depends on itself: \((cycle + [step.name]).joined(separator: " after "))")
         }
         if step.isFinally, !step.catches.isEmpty || !step.candidates.isEmpty {
@@ -87,12 +51,12 @@ package enum DefinitionCheck {
     private static func catchProblems(of step: StepDefinition, in definition: ProcessDefinition) -> [String] {
         var problems: [String] = []
         for (index, branch) in step.catches.enumerated() {
-            if definition[branch.step] == nil {
+            if let handler = definition[branch.step] {
+                if handler.isFinally { problems.append("catch: \(branch.step) is in finally, so it runs in any case") }
+            } else {
                 problems.append("catch: \(branch.step) is not a step. \(definition.knownSteps)")
-            } else if definition[branch.step]?.isFinally == true {
-                problems.append("catch: \(branch.step) is in finally, so it runs in any case")
             }
-            if step.catches[..<index].contains(where: { $0.pattern == ErrorType.any }) {
+            if step.catches[..<index].contains(where: { $0.pattern == ErrorType.wildcardPattern }) {
                 problems.append("catch: \(branch.pattern) never matches, because \"*\" comes before it")
             }
         }
@@ -155,7 +119,7 @@ package enum DefinitionCheck {
     }
 
     /// The shortest path from a step back to itself, found by a breadth-first search.
-    private static func cycle(from start: String, _ definition: ProcessDefinition) -> [String]? {
+    private static func cycle(from start: String, in definition: ProcessDefinition) -> [String]? {
         guard definition.graph.order.count < definition.steps.count else { return nil }
         var paths = [[start]]
         var seen: Set<String> = []
@@ -173,19 +137,10 @@ package enum DefinitionCheck {
     }
 }
 
-extension StepDefinition {
-    /// Adds a dependency. With `onlyObserves`, the step waits for the other one but does not join its branch.
-    fileprivate mutating func link(_ name: String, onlyObserves: Bool = false) {
-        if !after.contains(name) {
-            after.append(name)
-            if onlyObserves { observed.insert(name) }
-        } else if !onlyObserves {
-            observed.remove(name)
-        }
-    }
-}
-
 extension ProcessDefinition {
     /// A sentence for errors about an unknown step.
-    var knownSteps: String { "The steps are: \(steps.map(\.name).prefix(30).joined(separator: ", "))" }
+    var knownSteps: String {
+        let maxListed = 30
+        return "The steps are: \(steps.map(\.name).prefix(maxListed).joined(separator: ", "))"
+    }
 }

@@ -2,8 +2,6 @@ import CeleryProtocol
 
 /// The type of an error, which `catch` and `no_retry` select. A task's error has the class of its exception.
 package struct ErrorType: Sendable, Hashable, ExpressibleByStringLiteral {
-    /// The pattern that matches every error.
-    package static let any = "*"
     package static let timeout: Self = "Timeout"
     package static let rejected: Self = "Rejected"
     package static let expression: Self = "ExpressionError"
@@ -45,13 +43,24 @@ package struct ErrorType: Sendable, Hashable, ExpressibleByStringLiteral {
     package var storedBases: CeleryValue? { bases.isEmpty ? .none : .array(bases.map(CeleryValue.string)) }
 
     /// Whether a step is not retried after this error, whatever its `retries` are.
-    static func isFinal(_ type: Self?) -> Bool { type?.name == depthLimit.name || type?.name == cancelled.name }
+    var preventsRetries: Bool { name == Self.depthLimit.name || name == Self.cancelled.name }
 
-    /// Whether the error's class or one of its bases matches. A pattern without a module matches the class of any
-    /// module.
+    /// Whether the error's class or one of its bases has this name. A name without a module stands for the class of
+    /// any module.
+    private func isInstance(of className: String) -> Bool {
+        ([name] + bases).contains { ".\($0)".hasSuffix(".\(className)") }
+    }
+}
+
+// MARK: Patterns
+
+extension ErrorType {
+    /// The pattern of `catch` that matches every error.
+    static let wildcardPattern = "*"
+
+    /// Whether a pattern of `catch` or `no_retry` selects an error. Only the wildcard selects one without a type.
     package static func matches(_ type: Self?, _ pattern: String) -> Bool {
-        if pattern == any { return true }
-        guard let type else { return false }
-        return ([type.name] + type.bases).contains { ".\($0)".hasSuffix(".\(pattern)") }
+        if pattern == wildcardPattern { return true }
+        return type?.isInstance(of: pattern) ?? false
     }
 }

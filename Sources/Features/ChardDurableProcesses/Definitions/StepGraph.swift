@@ -36,9 +36,9 @@ struct StepGraph: Sendable, Hashable {
                 names.insert(steps[dependency].name)
             }
             ancestors[steps[index].name] = names
-            if !steps[index].isFinally { findBranches(of: index, steps) }
+            if !steps[index].isFinally { recordBranches(of: index, in: steps) }
         }
-        for step in steps where step.loop != nil { bodies[step.name] = body(of: step, steps) }
+        for step in steps where step.loop != nil { bodies[step.name] = body(of: step, in: steps) }
     }
 
     /// All steps that must end before this one.
@@ -53,19 +53,19 @@ struct StepGraph: Sendable, Hashable {
     /// Fills in `order`. It keeps the order of the file where the dependencies allow it.
     private mutating func sortTopologically() {
         var isSorted = [Bool](repeating: false, count: dependencies.count)
-        var previousCount = -1
-        while order.count != previousCount {
+        var previousCount: Int
+        repeat {
             previousCount = order.count
-            for index in dependencies.indices
-            where !isSorted[index] && dependencies[index].allSatisfy({ isSorted[$0] }) {
+            for index in dependencies.indices where !isSorted[index] {
+                guard dependencies[index].allSatisfy({ isSorted[$0] }) else { continue }
                 isSorted[index] = true
                 order.append(index)
             }
-        }
+        } while order.count > previousCount
     }
 
     /// Fills in the branches of a step from those of its dependencies, which must be known already.
-    private mutating func findBranches(of index: Int, _ steps: [StepDefinition]) {
+    private mutating func recordBranches(of index: Int, in steps: [StepDefinition]) {
         let step = steps[index]
         let predecessors = dependencies[index].map { steps[$0] }
         var stepBranches: [String: Set<String>] = [:]
@@ -88,7 +88,7 @@ struct StepGraph: Sendable, Hashable {
     }
 
     /// The steps of the loop that ends with `last`: those from its `from` on, and their candidates.
-    private func body(of last: StepDefinition, _ steps: [StepDefinition]) -> Set<String> {
+    private func body(of last: StepDefinition, in steps: [StepDefinition]) -> Set<String> {
         let from = last.loop?.from ?? last.name
         var body = ancestors(of: last.name).filter { $0 == from || ancestors(of: $0).contains(from) }
         body.insert(last.name)

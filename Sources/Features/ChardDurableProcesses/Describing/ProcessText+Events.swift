@@ -21,7 +21,7 @@ extension ProcessText {
         return switch event.kind {
         case .started: (event.status == .queued ? "queued" : "started", event.value == [:] ? nil : value)
         case .admitted: ("left the queue", nil)
-        case .began: (began(event.step.flatMap { definition[$0] }, delay), nil)
+        case .began: (began(event.step.flatMap { definition[$0] }, delay: delay), nil)
         case .listed: ("evaluated its list", value)
         case .opened: ("started \(value ?? "0") \(event.value == 1 ? "item" : "items")", nil)
         case .ended: (event.text.map { "done (\($0))" } ?? "done", value)
@@ -59,10 +59,12 @@ extension ProcessText {
     }
 
     /// The title for a step that begins. `delay` is the time until its timer or its timeout.
-    private static func began(_ step: StepDefinition?, _ delay: String?) -> String {
+    private static func began(_ step: StepDefinition?, delay: String?) -> String {
         guard let step, !step.isCall, let awaited = awaited(by: step) else { return "started" }
-        if step.kind == "wait" { return "waiting \(delay ?? "0s")" }
-        return "waiting for \(awaited)" + (delay.map { ", at most \($0)" } ?? "")
+        switch step.work {
+        case .pause, .until: return "waiting \(delay ?? "0s")"
+        default: return "waiting for \(awaited)" + (delay.map { ", at most \($0)" } ?? "")
+        }
     }
 
     /// What happens to a former job, from the raw value of its fate.

@@ -35,7 +35,7 @@ package enum ProcessText {
         for other in definition.steps {
             let patterns = other.catches.filter { $0.step == step.name }.map(\.pattern)
             guard !patterns.isEmpty else { continue }
-            let errors = patterns.map { $0 == "*" ? "any error" : $0 }.joined(separator: ", ")
+            let errors = patterns.map { $0 == ErrorType.wildcardPattern ? "any error" : $0 }.joined(separator: ", ")
             roles.append("handles \(errors) from \(other.name)")
         }
         if let loop = step.loop {

@@ -5,7 +5,7 @@ import OrderedCollections
 extension ProcessMachine {
     /// Applies `on_failure`. After a step of `finally`, nothing is left to compensate.
     mutating func failProcess(_ reason: String, type: ErrorType?) {
-        guard definition.onFailure == .undo, state.ending == nil else { return markStuck(reason, type: type) }
+        guard definition.onFailure == .undo, !state.isInFinally else { return markStuck(reason, type: type) }
         beginUndoing(.failed, reason, type: type)
     }
 

@@ -6,11 +6,11 @@ extension ProcessMachine {
     /// Continues without a step. For a step that succeeded twice, it keeps both successes instead.
     mutating func skip(_ name: String, by actor: String) throws(ProcessRefusal) {
         let step = try requireStep(name)
-        if decideHeld(name, as: .kept, "keep both successes of \(name)", by: actor) { return }
+        if decideHeld(name, as: .kept, action: "keep both successes of \(name)", by: actor) { return }
         if try markCompensationDone(of: step, by: actor, verb: "skip") { return }
-        try ensureOpen(step, "skip")
+        try ensureOpen(step, verb: "skip")
         note("skip \(name)", by: actor)
-        markSkipped(Job(name), ProcessEvent.Note.manual)
+        markSkipped(Job(name), note: ProcessEvent.Note.manual)
         clearStuck()
     }
 
@@ -18,7 +18,7 @@ extension ProcessMachine {
     mutating func resolve(_ name: String, _ value: CeleryValue, by actor: String) throws(ProcessRefusal) {
         let step = try requireStep(name)
         if try markCompensationDone(of: step, by: actor, verb: "resolve") { return }
-        try ensureOpen(step, "resolve")
+        try ensureOpen(step, verb: "resolve")
         note("resolve \(name)", by: actor)
         abandonCalls(of: step)
         succeed(Job(name), value, note: ProcessEvent.Note.manual)
@@ -28,7 +28,7 @@ extension ProcessMachine {
     /// Compensates the extra success of a step that succeeded twice.
     mutating func compensate(_ name: String, by actor: String) throws(ProcessRefusal) {
         let step = try requireStep(name)
-        guard decideHeld(step.name, as: .unwanted, "compensate the extra success of \(name)", by: actor) else {
+        guard decideHeld(step.name, as: .unwanted, action: "compensate the extra success of \(name)", by: actor) else {
             throw refusal("step \(name) has no extra success. To compensate the whole process, cancel it")
         }
     }
@@ -39,11 +39,11 @@ extension ProcessMachine {
     private mutating func decideHeld(
         _ name: String,
         as fate: FormerJob.Fate,
-        _ action: String,
+        action: String,
         by actor: String
     ) -> Bool {
-        let held = state.formers.current.filter { $0.step == name && self.fate(of: $0) == .held }
-        guard !held.isEmpty, state.outcome == nil else { return false }
+        let held = state.formerJobs.current.filter { $0.step == name && self.fate(of: $0) == .held }
+        guard !held.isEmpty, !state.isBeingCompensated else { return false }
         note(action, by: actor)
         for job in held { record(ProcessEvent(.released, job, text: fate.rawValue)) }
         clearStuck()
@@ -51,20 +51,23 @@ extension ProcessMachine {
     }
 
     /// Throws unless the step can still be skipped or resolved. `verb` names the command in the error.
-    private func ensureOpen(_ step: StepDefinition, _ verb: String) throws(ProcessRefusal) {
+    private func ensureOpen(_ step: StepDefinition, verb: String) throws(ProcessRefusal) {
+        guard let obstacle = obstacleToIntervening(in: step) else { return }
+        throw refusal("cannot \(verb) step \(step.name): \(obstacle)")
+    }
+
+    /// Why the step cannot be skipped or resolved, or nil if it can.
+    private func obstacleToIntervening(in step: StepDefinition) -> String? {
+        if let endedStatus { return "the process is \(endedStatus.rawValue)" }
+        if state.status == .queued { return "the process is \(state.status.rawValue)" }
+
         let status = state[Job(step.name)].status
-        if let ended = endedStatus ?? (state.status == .queued ? .queued : nil) {
-            throw refusal("cannot \(verb) step \(step.name): the process is \(ended.rawValue)")
+        guard [.pending, .running, .resting, .failed].contains(status) else { return "it is \(status.rawValue)" }
+        if state.isInFinally, !step.isFinally { return "only the steps of finally are left" }
+        if status == .failed, !state.isBeingCompensated, isTolerated(step) {
+            return "it has failed, and the process has continued without it"
         }
-        guard [.pending, .running, .resting, .failed].contains(status) else {
-            throw refusal("cannot \(verb) step \(step.name): it is \(status.rawValue)")
-        }
-        if state.ending != nil, !step.isFinally {
-            throw refusal("cannot \(verb) step \(step.name): only the steps of finally are left")
-        }
-        if status == .failed, state.outcome == nil, isTolerated(step) {
-            throw refusal("cannot \(verb) step \(step.name): it has failed, and the process has continued without it")
-        }
+        return nil
     }
 
     /// Marks a step's compensation as done, which is what `skip` and `resolve` mean for a step that is being
@@ -76,14 +79,16 @@ extension ProcessMachine {
         by actor: String,
         verb: String
     ) throws(ProcessRefusal) -> Bool {
-        let jobs = state.jobs(of: step.name) + state.formers.current.filter { $0.step == step.name }
-        var compensating = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
+        let jobs = state.jobs(of: step.name) + state.formerJobs.current.filter { $0.step == step.name }
+        var compensating = jobs.filter { state[$0].isBeingCompensated }
         // If the command can apply to the step itself, it affects only compensations that are stuck.
-        if state.outcome == nil, state.status == .stuck || (try? ensureOpen(step, verb)) != nil {
+        if !state.isBeingCompensated, state.status == .stuck || obstacleToIntervening(in: step) == nil {
             compensating.removeAll { state[$0].undoTries < Self.maxUndoFailures }
         }
         guard !compensating.isEmpty else {
-            guard state.outcome != nil, !jobs.contains(where: { state[$0].status == .running }) else { return false }
+            guard state.isBeingCompensated, !jobs.contains(where: { state[$0].status == .running }) else {
+                return false
+            }
             throw refusal("step \(step.name) is not being compensated. It is \(state[Job(step.name)].status.rawValue)")
         }
 

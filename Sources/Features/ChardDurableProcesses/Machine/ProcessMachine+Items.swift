@@ -11,9 +11,8 @@ extension ProcessMachine {
             replaceList(of: step, with: values)
         }
         // The step begins once the items that were removed from the list are compensated.
-        guard !state.formers.hasCurrent(where: { $0.job.step == step.name && $0.fate == .unwanted }) else {
-            return
-        }
+        let isCompensatingItems = state.formerJobs.hasCurrent { $0.job.step == step.name && $0.fate == .unwanted }
+        guard !isCompensatingItems else { return }
 
         if values.isEmpty { return succeed(job, []) }
         if state.steps[step.name]?.list == nil { record(ProcessEvent(.listed, job, value: .array(values))) }
@@ -24,8 +23,8 @@ extension ProcessMachine {
     /// now.
     private mutating func replaceList(of step: StepDefinition, with values: [CeleryValue]) {
         let origins = origins(of: values, in: step)
-        let kept = Set(origins.compactMap(\.self))
-        let dropped = state.jobs(of: step.name).filter { !kept.contains($0.item ?? -1) }
+        let kept = Set(origins.compactMap(\.self).map { Job(step.name, item: $0) })
+        let dropped = state.jobs(of: step.name).filter { !kept.contains($0) }
         for item in dropped where state[item].status == .running { abandon(item, "no longer in the list") }
         retire(dropped, as: .unwanted)
 
@@ -85,28 +84,37 @@ extension ProcessMachine {
             return succeed(Job(step.name), .null, note: note)
         }
 
-        let freeSlots = (step.each?.atOnce ?? .max) - summary.running
-        guard freeSlots > 0, summary.waiting > 0 else { return }
+        beginWaitingItems(of: step, running: summary.running, waiting: summary.waiting)
+    }
+
+    /// Begins the items that are ready or due for a retry, as far as `at_once` allows.
+    private mutating func beginWaitingItems(of step: StepDefinition, running: Int, waiting: Int) {
+        let freeSlots = (step.each?.atOnce ?? .max) - running
+        guard freeSlots > 0, waiting > 0 else { return }
         let now = now
         let next = state.steps[step.name]?.items.search(limit: freeSlots) { $0.ready > 0 || $0.restart <= now } ?? []
         let values = next.isEmpty ? [] : list(of: step)
         for index in next where values.indices.contains(index) {
-            begin(Job(step.name, item: index), of: step, values[index])
+            begin(Job(step.name, item: index), of: step, item: values[index])
         }
     }
 
     /// Begins an item, or skips it if `when` filters it out.
-    private mutating func begin(_ job: Job, of step: StepDefinition, _ item: CeleryValue) {
+    private mutating func begin(_ job: Job, of step: StepDefinition, item: CeleryValue) {
         do throws(TemplateError) {
-            if step.filtersItems, state[job].status == .pending, let condition = step.condition,
-                try !isTrue(condition, in: Scope(job, item: item))
-            {
-                return markSkipped(job, ProcessEvent.Note.condition)
+            if try isFilteredOut(job, of: step, item: item) {
+                return markSkipped(job, note: ProcessEvent.Note.condition)
             }
             attempt(step, job, item: item)
         } catch {
             fail(job, error.description, type: ErrorType.expression, isFinal: true)
         }
+    }
+
+    /// Whether `when` excludes an item. It is evaluated only before the item's first attempt.
+    private func isFilteredOut(_ job: Job, of step: StepDefinition, item: CeleryValue) throws(TemplateError) -> Bool {
+        guard step.filtersItems, state[job].status == .pending, let condition = step.condition else { return false }
+        return try !isTrue(condition, in: Scope(job, item: item))
     }
 
     /// Fails the step with the error of its first failed item.

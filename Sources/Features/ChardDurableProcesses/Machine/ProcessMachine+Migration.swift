@@ -16,7 +16,7 @@ extension ProcessMachine {
         for step in definition.steps where state.steps[step.name] != nil {
             let new = other[step.name].flatMap { $0.isCompatible(with: step) ? $0 : nil }
             if new == nil { dropped.append(step.name) }
-            if let reason = obstacle(step, new) { throw migrationError(reason) }
+            if let reason = obstacle(toReplacing: step, with: new) { throw migrationError(reason) }
         }
 
         var given = input.mapValue ?? [:]
@@ -38,8 +38,8 @@ extension ProcessMachine {
     }
 
     /// Why a step cannot become `new`, or be dropped if that is nil.
-    private func obstacle(_ step: StepDefinition, _ new: StepDefinition?) -> String? {
-        let formerJobs = state.formers.all.filter { $0.step == step.name }
+    private func obstacle(toReplacing step: StepDefinition, with new: StepDefinition?) -> String? {
+        let formerJobs = state.formerJobs.all.filter { $0.step == step.name }
         let jobs = (state.jobs(of: step.name) + formerJobs).map { state[$0] }
         let isRunning = state[Job(step.name)].status == .running || jobs.contains { $0.status == .running }
         if new == nil, isRunning { return "step \(step.name) is running, so the new version must keep it and its type" }

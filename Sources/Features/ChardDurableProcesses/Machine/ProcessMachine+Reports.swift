@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// How an attempt ends: by a report or a timeout.
+/// How an attempt ends: it succeeds, fails or is abandoned.
 extension ProcessMachine {
     /// Handles the report that a task, a subprocess or a compensation has succeeded.
     mutating func succeeded(_ call: Int, _ result: CeleryValue) {
@@ -14,7 +14,7 @@ extension ProcessMachine {
     }
 
     /// Handles the report that a task, a subprocess or a compensation has failed.
-    mutating func failed(_ call: Int, _ error: String, _ type: ErrorType?, inDoubt: Bool) {
+    mutating func failed(_ call: Int, _ error: String, type: ErrorType?, inDoubt: Bool) {
         guard let job = state.job(ofCall: call) else {
             if !inDoubt { failedLate(call) }
             return
@@ -34,7 +34,7 @@ extension ProcessMachine {
         record(event)
         guard job.item == nil, let step = definition[job.step] else { return }
         decideRace(for: step)
-        if state.outcome == nil, !state[job].isManual { endRound(of: step) }
+        if !state.isBeingCompensated, !state[job].isManual { endRound(of: step) }
     }
 
     /// Ends an attempt with an error, and schedules a retry if the step allows one.
@@ -45,26 +45,36 @@ extension ProcessMachine {
     mutating func fail(_ job: Job, _ error: String, type: ErrorType?, isFinal: Bool = false, isDoubtful: Bool = false) {
         guard let step = definition[job.step] else { return }
         let jobState = state[job]
-        let isRetryable = !isFinal && !ErrorType.isFinal(type) && !step.noRetry.contains { ErrorType.matches(type, $0) }
-        let isRetried = isRetryable && state.outcome == nil && jobState.tries <= step.retries
-        let isCall = jobState.status == .running && step.isCall && (step.each == nil || job.item != nil)
+        let isRetried = !isFinal && allowsRetry(of: step, after: type, tries: jobState.tries)
+        // A step with `each` makes no call of its own.
+        let endsCall = jobState.status == .running && step.isCall && (step.each == nil || job.item != nil)
         record(
             ProcessEvent(
                 isDoubtful ? .lapsed : .failed,
                 job,
-                call: isCall ? jobState.call : nil,
+                call: endsCall ? jobState.call : nil,
                 until: isRetried ? retryTime(afterAttempts: jobState.tries, firstDelay: step.backoff) : nil,
                 text: error,
                 type: type
             )
         )
+        if !isRetried, !state.isBeingCompensated { handleFinalFailure(of: job, in: step) }
+    }
 
-        guard !isRetried, state.outcome == nil else { return }
+    /// Whether a job gets another attempt after `tries` attempts, of which the last failed with an error of this type.
+    private func allowsRetry(of step: StepDefinition, after type: ErrorType?, tries: Int) -> Bool {
+        if let type, type.preventsRetries { return false }
+        if step.noRetry.contains(where: { ErrorType.matches(type, $0) }) { return false }
+        return !state.isBeingCompensated && tries <= step.retries
+    }
+
+    /// Decides the job's race, and compensates its attempts in doubt if the process continues without it.
+    private mutating func handleFinalFailure(of job: Job, in step: StepDefinition) {
         if job.item != nil {
-            if step.isOptional { writeOff([job]) }
+            if step.isOptional { compensateDoubts(of: [job]) }
         } else {
             decideRace(for: step)
-            if isTolerated(step) { writeOff(state.jobs(of: step.name)) }
+            if isTolerated(step) { compensateDoubts(of: state.jobs(of: step.name)) }
         }
     }
 
@@ -77,70 +87,11 @@ extension ProcessMachine {
     /// Cancels a job's subprocess, or revokes its task.
     mutating func stopCall(of job: Job) {
         let call = state[job].call
-        emit(definition[job.step]?.isProcess == true ? .cancel(call: call) : .revoke(call: call))
-    }
-
-    /// Handles everything that is due, the earliest first.
-    mutating func fireTimers() {
-        guard let due = state.due, due <= now else { return }
-        let deadline = state.deadline ?? .max
-        expire(until: min(now, deadline))
-        advance()
-        if state.deadline ?? .max <= now { timeOut() }
-        expire(until: now)
-        advance()
-
-        // A job that is due but cannot start must not keep the process's timer in the past.
-        for job in dueJobs(until: now) where !state[job].isActive {
-            record(ProcessEvent(job.former == nil ? .released : .hastened, job))
+        if let step = definition[job.step], step.isProcess {
+            emit(.cancel(call: call))
+        } else {
+            emit(.revoke(call: call))
         }
     }
 
-    /// The jobs whose timeout, timer or retry is due by `time`.
-    private func dueJobs(until time: Int) -> [Job] {
-        var jobs = state.formers.current.filter { state[$0].due ?? .max <= time }
-        for (name, step) in state.steps {
-            if step.job.due ?? .max <= time { jobs.append(Job(name)) }
-            let items = step.items.search { min($0.timeout, $0.restart) <= time }
-            jobs += items.map { Job(name, item: $0) }
-        }
-        return jobs
-    }
-
-    /// Ends the attempts whose timeout or timer is due by `time`, the earliest first.
-    private mutating func expire(until time: Int) {
-        let jobs = dueJobs(until: time).map { (job: $0, due: state[$0].due ?? 0) }.sorted { $0.due < $1.due }
-        // Ending one job can end or reschedule another, so each is checked again.
-        for (job, due) in jobs where state[job].isActive && state[job].due == due {
-            guard let step = definition[job.step] else { continue }
-            expire(step, job)
-        }
-    }
-
-    /// Ends a timer successfully, and any other attempt with a timeout.
-    private mutating func expire(_ step: StepDefinition, _ job: Job) {
-        let timeout = TimeSpan.text(step.within ?? 0)
-        if state[job].status == .undoing {
-            return undoFailed(job, "timed out after \(timeout)", lapsed: state[job].undoCall)
-        }
-        switch step.work {
-        case .pause, .until, .first, .fail: succeed(job, .null)
-        case .approval: fail(job, "no decision within \(timeout)", type: ErrorType.timeout, isFinal: true)
-        case .signal(let name): fail(job, "no signal \(name) within \(timeout)", type: ErrorType.timeout, isFinal: true)
-        case .task, .process: abandon(job, "timed out after \(timeout)", type: ErrorType.timeout, isFinal: false)
-        }
-    }
-
-    /// Fails the process because its own `timeout` has passed.
-    private mutating func timeOut() {
-        let reason = "the process timed out after \(TimeSpan.text(definition.timeout ?? 0))"
-        failProcess(reason, type: ErrorType.timeout)
-        guard state.outcome != nil else { return }
-        // A task that no worker takes would otherwise hold up the compensation forever.
-        for step in definition.steps where step.isCall && !step.isProcess {
-            for job in state.jobs(of: step.name) where state[job].status == .running {
-                abandon(job, reason, type: ErrorType.timeout)
-            }
-        }
-    }
 }

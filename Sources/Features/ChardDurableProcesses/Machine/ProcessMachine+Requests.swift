@@ -27,11 +27,7 @@ extension ProcessMachine {
         if let id, state.signalIDs.contains(id) { return }
 
         let steps = definition.steps.filter { $0.work == .signal(name) }
-        guard !steps.isEmpty else {
-            let names = Set(definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)).sorted()
-            let hint = names.isEmpty ? "It has no signals" : "Its signals are: \(names.joined(separator: ", "))"
-            throw refusal("no step waits for the signal \(name.prefix(100)). \(hint)")
-        }
+        guard !steps.isEmpty else { throw refusal(ofUnknownSignal: name) }
         if let status = endedStatus {
             throw refusal("cannot take the signal \(name): it has ended (\(status.rawValue))")
         }
@@ -42,12 +38,19 @@ extension ProcessMachine {
         guard steps.contains(where: mayStillRun) else {
             throw refusal("cannot take the signal \(name): every step that waits for it is over")
         }
-        guard state.signals[name]?.count ?? 0 < Self.maxSignals else {
+        let waitingCount = state.signals[name]?.count ?? 0
+        guard waitingCount < Self.maxSignals else {
             throw refusal("\(Self.maxSignals) signals \(name) are waiting for a step already, which is the limit")
         }
         var event = ProcessEvent(.signalled, text: name, value: value)
         event.request = id
         record(event)
+    }
+
+    private func refusal(ofUnknownSignal name: String) -> ProcessRefusal {
+        let names = Set(definition.steps.filter(\.isSignal).compactMap(\.target)).sorted()
+        let hint = names.isEmpty ? "It has no signals" : "Its signals are: \(names.joined(separator: ", "))"
+        return refusal("no step waits for the signal \(name.prefix(100)). \(hint)")
     }
 
     private func mayStillRun(_ step: StepDefinition) -> Bool {
@@ -68,13 +71,23 @@ extension ProcessMachine {
             )
         }
 
-        // The timer may not have fired yet, for example because no worker is running.
-        let candidates = definition.graph.races[name].flatMap { definition[$0]?.candidates } ?? [name]
-        let deadlines = candidates.compactMap { state[Job($0)].due } + [state.deadline ?? .max]
-        guard deadlines.allSatisfy({ $0 > now }) else {
-            throw refusal("the time for a decision on step \(name) has passed")
-        }
+        guard !isPastDeadline(step: name) else { throw refusal("the time for a decision on step \(name) has passed") }
 
+        let result = decisionResult(isApproved: isApproved, by: actor, comment: comment)
+        if isApproved || startsAnotherRound(step, result: result) { return succeed(job, result) }
+        fail(job, "rejected by \(actor)" + (comment.map { ": \($0)" } ?? ""), type: ErrorType.rejected, isFinal: true)
+    }
+
+    /// Whether the step, another candidate of its race, or the process has run out of time. Its timer may not have
+    /// fired yet, for example because no worker is running.
+    private func isPastDeadline(step name: String) -> Bool {
+        if let deadline = state.deadline, deadline <= now { return true }
+        let candidates = definition.graph.races[name].flatMap { definition[$0]?.candidates } ?? [name]
+        return candidates.contains { state[Job($0)].isDue(by: now) }
+    }
+
+    /// The result of an approval step.
+    private func decisionResult(isApproved: Bool, by actor: String, comment: String?) -> CeleryValue {
         var decision: CeleryMap = ["approved": .bool(isApproved), "by": .string(actor)]
         if let comment {
             decision["comment"] = .string(comment)
@@ -82,32 +95,33 @@ extension ProcessMachine {
             // In language 1, the result has no comment unless one was given.
             decision["comment"] = .some(.null)
         }
-        if isApproved || startsAnotherRound(step, result: .map(decision)) { return succeed(job, .map(decision)) }
-        fail(job, "rejected by \(actor)" + (comment.map { ": \($0)" } ?? ""), type: ErrorType.rejected, isFinal: true)
+        return .map(decision)
     }
 
     /// Whether the step's loop continues after this result. A rejection then repeats the step instead of failing it.
     private func startsAnotherRound(_ step: StepDefinition, result: CeleryValue) -> Bool {
         guard let loop = step.loop else { return false }
-        return (try? isTrue(loop.until, in: Scope(Job(step.name), result: result))) == false
+        // A condition that cannot be evaluated starts no round.
+        guard let endsLoop = try? isTrue(loop.until, in: Scope(Job(step.name), result: result)) else { return false }
+        return !endsLoop
     }
 
     /// Begins compensating the process. `actor` is nil if the parent process cancels it.
     mutating func cancel(by actor: String?, reason: String?) throws(ProcessRefusal) {
-        guard endedStatus == nil, state.outcome == nil, state.ending == nil else {
+        if let obstacle = obstacleToCancelling {
             // A subprocess may have ended just before its parent cancels it.
             guard actor != nil else { return }
-            let obstacle =
-                if let endedStatus {
-                    "it has ended (\(endedStatus.rawValue))"
-                } else if state.ending == nil {
-                    "it is being compensated already"
-                } else {
-                    "only the steps of finally are left"
-                }
             throw refusal("cannot cancel it: \(obstacle)")
         }
         let summary = "cancelled by \(actor ?? "its parent process")"
         beginUndoing(.cancelled, summary + (reason.map { ": \($0)" } ?? ""))
+    }
+
+    /// Why the process cannot be cancelled, or nil if it can.
+    private var obstacleToCancelling: String? {
+        if let endedStatus { return "it has ended (\(endedStatus.rawValue))" }
+        if state.isInFinally { return "only the steps of finally are left" }
+        if state.isBeingCompensated { return "it is being compensated already" }
+        return nil
     }
 }

@@ -20,8 +20,9 @@ extension ProcessMachine {
 
     /// Compensates the next job, or concludes the process if none is left.
     mutating func advanceUndoing() {
+        endWaitingJobs()
         // A call that still runs may need compensation, and would then come before all others.
-        guard !endWaitingJobs() else { return }
+        guard !hasRunningCalls else { return }
         guard let job = nextToCompensate() else {
             return conclude(state.outcome ?? .failed, reason: state.cause ?? state.reason)
         }
@@ -32,16 +33,32 @@ extension ProcessMachine {
     mutating func sendUndo(_ job: Job) {
         let jobState = state[job]
         guard let step = definition[job.step], jobState.status != .undoing else { return }
-        guard jobState.status != .undoResting || jobState.due ?? 0 <= now else { return }
+        if jobState.status == .undoResting, jobState.isDelayed(at: now) { return }
 
-        let call = nextCall
-        guard step.undo != nil, !jobState.isHalfUndone else {
-            record(ProcessEvent(.undoBegan, job, call: call))
-            // A subprocess that failed has compensated itself, or never started.
-            guard jobState.call > 0, state.unsettled[jobState.call]?.isInDoubt != false else { return markUndone(job) }
-            return emit(.undo(startedBy: jobState.call, call: call))
+        if step.undo != nil, !jobState.isHalfUndone {
+            sendUndoTask(of: job, in: step)
+        } else {
+            undoSubprocess(of: job, startedBy: jobState.call)
         }
+    }
 
+    /// Asks a job's subprocess to compensate itself. `startCall` is 0 if the job has made no call.
+    private mutating func undoSubprocess(of job: Job, startedBy startCall: Int) {
+        let call = nextCall
+        record(ProcessEvent(.undoBegan, job, call: call))
+        // A subprocess that failed has compensated itself, or never started.
+        guard startCall > 0, !hasDefinitelyFailed(call: startCall) else { return markUndone(job) }
+        emit(.undo(startedBy: startCall, call: call))
+    }
+
+    private func hasDefinitelyFailed(call: Int) -> Bool {
+        guard let attempt = state.unsettled[call] else { return false }
+        return !attempt.isInDoubt
+    }
+
+    /// Sends the `undo` task of a job. The attempt fails at once if its arguments cannot be computed.
+    private mutating func sendUndoTask(of job: Job, in step: StepDefinition) {
+        let call = nextCall
         do throws(TemplateError) {
             let task = try undoTask(of: job, call: call)
             record(ProcessEvent(.undoBegan, job, call: call, until: step.within.map { now + $0 }))
@@ -55,8 +72,8 @@ extension ProcessMachine {
     /// The job whose compensation timed out in this call. A compensation that is slower than its timeout, or waits in a
     /// long queue, still counts.
     func job(ofLapsedUndo call: Int) -> Job? {
-        let current = state.outcome == nil ? nil : nextToCompensate()
-        let jobs = state.formers.current + [current].compactMap(\.self)
+        var jobs = state.formerJobs.current
+        if state.isBeingCompensated, let next = nextToCompensate() { jobs.append(next) }
         return jobs.first { state[$0].lapsedUndos.contains(call) }
     }
 
@@ -64,7 +81,9 @@ extension ProcessMachine {
     /// compensated.
     mutating func undoSucceeded(_ job: Job, by call: Int) {
         // Another attempt could undo what an operator's retry does later.
-        for other in state[job].lapsedUndos + [state[job].awaitedCall].compactMap(\.self) where other != call {
+        var openCalls = state[job].lapsedUndos
+        if let awaited = state[job].awaitedCall { openCalls.append(awaited) }
+        for other in openCalls where other != call {
             emit(.revoke(call: other))
         }
         guard let step = definition[job.step], step.isProcess, step.undo != nil, !state[job].isHalfUndone else {
@@ -90,39 +109,46 @@ extension ProcessMachine {
         if tries == Self.maxUndoFailures { markStuck("cannot compensate \(job): \(error)") }
     }
 
-    /// Ends the jobs that only wait.
-    ///
-    /// - Returns: Whether tasks or subprocesses still run.
-    private mutating func endWaitingJobs() -> Bool {
-        var isRunning = false
+    /// Whether a task or a subprocess of any step still runs.
+    private var hasRunningCalls: Bool { definition.steps.contains(where: hasRunningCall) }
+
+    private func hasRunningCall(_ step: StepDefinition) -> Bool {
+        guard let stepState = state.steps[step.name] else { return false }
+        if stepState.items.summary.running > 0 { return true }
+        return stepState.job.status == .running && step.isCall && step.each == nil
+    }
+
+    /// Ends the jobs that only wait: for a retry, for their next round, or for a decision, a timer or a signal.
+    private mutating func endWaitingJobs() {
         for step in definition.steps {
             guard let job = state.steps[step.name]?.job else { continue }
-            let delayedItems = state.steps[step.name]?.items.search { $0.resting > 0 } ?? []
-            var delayedJobs = delayedItems.map { Job(step.name, item: $0) }
-            if job.status == .resting { delayedJobs.append(Job(step.name)) }
-            for delayed in delayedJobs {
-                record(ProcessEvent(.failed, delayed, text: state[delayed].error, type: state[delayed].errorType))
-            }
+            cancelRetries(of: step)
 
-            let runningItems = state.steps[step.name]?.items.summary.running ?? 0
-            let hasRunningCall = job.status == .running && step.isCall && step.each == nil
             let awaitsNextRound = job.status == .pending && job.due != nil
-            if runningItems > 0 || hasRunningCall {
-                isRunning = true
-            } else if job.status == .running || awaitsNextRound {
-                record(ProcessEvent(.skipped, Job(step.name), text: ProcessEvent.Note.abandoned))
-            }
+            guard job.status == .running || awaitsNextRound, !hasRunningCall(step) else { continue }
+            record(ProcessEvent(.skipped, Job(step.name), text: ProcessEvent.Note.abandoned))
         }
-        return isRunning
+    }
+
+    /// Makes the last failure final for a step, and for each of its items, that waits for a retry.
+    private mutating func cancelRetries(of step: StepDefinition) {
+        let restingItems = state.steps[step.name]?.items.search { $0.resting > 0 } ?? []
+        var jobs = restingItems.map { Job(step.name, item: $0) }
+        if state[Job(step.name)].status == .resting { jobs.append(Job(step.name)) }
+        for job in jobs {
+            record(ProcessEvent(.failed, job, text: state[job].error, type: state[job].errorType))
+        }
     }
 
     /// The job to compensate next, which is normally the one that ended last.
     private func nextToCompensate() -> Job? {
-        var jobs = state.formers.current + [state.formers.lastDormant].compactMap(\.self)
+        var jobs = state.formerJobs.current
+        if let dormant = state.formerJobs.lastDormant { jobs.append(dormant) }
         for step in definition.steps where step.canBeUndone {
             guard let stepState = state.steps[step.name] else { continue }
             let topRank = stepState.items.summary.topRank
-            if topRank >= 0 {
+            let hasItemToCompensate = topRank >= 0
+            if hasItemToCompensate {
                 jobs += stepState.items.search(limit: 1) { $0.topRank == topRank }.map { Job(step.name, item: $0) }
             } else if stepState.items.isEmpty, step.each == nil, stepState.job.needsUndoing {
                 jobs.append(Job(step.name))
@@ -140,7 +166,8 @@ extension ProcessMachine {
         if state.status.isOver, state.status != .completed { return reportCompensated() }
 
         // A process that is already ending reports to its parent when it has ended.
-        let isEnding = state.outcome != nil || state.ending != nil || (state.reopenedFrom ?? .completed) != .completed
+        let isReopenedAfterFailure = state.isReopened && state.reopenedFrom != .completed
+        let isEnding = state.isBeingCompensated || state.isInFinally || isReopenedAfterFailure
         if !isEnding { undoForParent() }
     }
 

@@ -34,18 +34,15 @@ extension ProcessMachine {
     }
 
     /// Resolves a reference.
-    private func value(of path: TemplatePath, in scope: Scope) throws(TemplateError) -> CeleryValue {
+    func value(of path: TemplatePath, in scope: Scope) throws(TemplateError) -> CeleryValue {
         if let pinned = scope.pins?[path.description] { return pinned }
-        if let error = scope.pins?["missing \(path)"]?.stringValue { throw TemplateError(undefined: error) }
+        if let error = scope.pins?[Self.errorKey(for: path)]?.stringValue { throw TemplateError(undefined: error) }
 
         switch path.root {
         case "input":
             return try input.value(at: path.keys, of: path)
         case "process" where path.keys == [Self.idempotencyKey]:
-            guard let job = scope.job else { return .null }
-            // `firstCall` is 0 if the first attempt is about to begin.
-            let firstCall = state[job].firstCall == 0 ? nextCall : state[job].firstCall
-            return .string("\(id):\(job.step):\(firstCall)")
+            return scope.job.map { .string(idempotencyKey(of: $0)) } ?? .null
         case "process":
             return processValue(path.keys.first)
         case "item":
@@ -62,12 +59,23 @@ extension ProcessMachine {
         }
     }
 
+    /// A key that all attempts at the same effect of a job share.
+    private func idempotencyKey(of job: Job) -> String {
+        // `firstCall` is 0 if the first attempt is about to begin.
+        let firstCall = state[job].firstCall == 0 ? nextCall : state[job].firstCall
+        return "\(id):\(job.step):\(firstCall)"
+    }
+
+    /// The key under which pins hold the error of a reference that was undefined.
+    static func errorKey(for path: TemplatePath) -> String { "missing \(path)" }
+
     /// Resolves `{{loop.round}}` or `{{loop.previous}}`.
     private func loopValue(of path: TemplatePath, in scope: Scope) throws(TemplateError) -> CeleryValue {
         let lastStep = scope.job.flatMap { definition.graph.loop(around: $0.step) }
         let last = lastStep.flatMap { state.steps[$0] }
         if path.keys.first == "round" { return .int(last?.job.round ?? 1) }
-        return try (last?.previous.map(value) ?? .null).value(at: path.keys.dropFirst(), of: path)
+        let previousResult = last?.previous.map(value) ?? .null
+        return try previousResult.value(at: path.keys.dropFirst(), of: path)
     }
 
     /// Resolves a reference to the error, the status or the result of a step.
@@ -101,65 +109,4 @@ extension ProcessMachine {
         }
     }
 
-    /// A task with its arguments filled in.
-    func stepTask(_ task: TaskDefinition, call: Int, within: Int?, in scope: Scope) throws(TemplateError) -> StepTask {
-        var args: [CeleryValue] = []
-        if let template = task.args {
-            guard case .array(let values) = try value(of: template, in: scope) else {
-                throw TemplateError("args must be a list")
-            }
-            args = values
-        } else if let result = scope.result, task.kwargs == nil {
-            // A compensation without arguments gets its step's result, as a callback does in Celery.
-            args = [result]
-        }
-
-        var kwargs = CeleryMap()
-        if let template = task.kwargs {
-            guard case .map(let values) = try value(of: template, in: scope) else {
-                throw TemplateError("kwargs must be a map")
-            }
-            kwargs = values
-        }
-
-        let job = scope.job ?? Job("")
-        return StepTask(
-            call: call,
-            job: job,
-            isUndo: scope.result != nil,
-            task: task.task,
-            args: args,
-            kwargs: kwargs,
-            queue: task.queue,
-            priority: task.priority,
-            within: within,
-            artifacts: artifacts(of: task, scope.result == nil ? nil : state[job])
-        )
-    }
-
-    /// The task that compensates a job, or nil if its step has no `undo`.
-    func undoTask(of job: Job, call: Int) throws(TemplateError) -> StepTask? {
-        guard let step = definition[job.step], var undo = step.undo else { return nil }
-        if case .task(let task) = step.work {
-            undo.queue = undo.queue ?? task.queue
-            undo.priority = undo.priority ?? task.priority
-        }
-        let scope = Scope(job, item: item(of: job), result: result(of: state[job]), pins: state[job].pins)
-        return try stepTask(undo, call: call, within: nil, in: scope)
-    }
-
-    /// The current values of everything that a job's compensation refers to, except its own result.
-    func undoValues(of job: Job) -> CeleryMap {
-        let scope = Scope(job, item: item(of: job))
-        var values = CeleryMap()
-        for path in definition[job.step]?.undo?.paths ?? []
-        where path.root != "result" && path.root != job.step && path.keys != [Self.idempotencyKey] {
-            do {
-                values[path.description] = try value(of: path, in: scope)
-            } catch {
-                if error.isUndefined { values["missing \(path)"] = .string(error.description) }
-            }
-        }
-        return values
-    }
 }

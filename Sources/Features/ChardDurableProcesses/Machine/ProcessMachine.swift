@@ -79,7 +79,7 @@ package struct ProcessMachine {
     package mutating func handle(_ command: ProcessCommand) throws(ProcessRefusal) {
         switch command {
         case .succeeded(let call, let result): succeeded(call, result)
-        case .failed(let call, let error, let type, let inDoubt): failed(call, error, type, inDoubt: inDoubt)
+        case .failed(let call, let error, let type, let inDoubt): failed(call, error, type: type, inDoubt: inDoubt)
         case .signal(let name, let value, let id): try signal(name, value, id: id)
         case .fireTimers: fireTimers()
         case .admit: if state.status == .queued { record(ProcessEvent(.admitted, until: deadline)) }
@@ -87,7 +87,7 @@ package struct ProcessMachine {
         case .approve(let step, let actor, let comment): try decide(step, isApproved: true, by: actor, comment: comment)
         case .reject(let step, let actor, let comment): try decide(step, isApproved: false, by: actor, comment: comment)
         case .cancel(let actor, let reason): try cancel(by: actor, reason: reason)
-        case .retry(let step, let input, let actor): try retry(step, input, by: actor)
+        case .retry(let step, let input, let actor): try retry(step, input: input, by: actor)
         case .skip(let step, let actor): try skip(step, by: actor)
         case .resolve(let step, let value, let actor): try resolve(step, value, by: actor)
         case .compensate(let step, let actor): try compensate(step, by: actor)
@@ -124,17 +124,17 @@ package struct ProcessMachine {
 
     /// Takes every step that is possible now, until no new event results.
     mutating func advance() {
-        var previousCount = -1
-        while events.count != previousCount {
+        var previousCount: Int
+        repeat {
             previousCount = events.count
-            if state.outcome != nil {
+            if state.isBeingCompensated {
                 advanceUndoing()
-                continue
+            } else {
+                advanceFormerJobs()
+                if state.status == .running { advanceSteps() }
+                if state.isReopened, !hasPendingFormerJobs { close() }
             }
-            advanceFormers()
-            if state.status == .running { advanceSteps() }
-            if state.reopenedFrom != nil, !hasOpenFormers { close() }
-        }
+        } while events.count > previousCount
     }
 
     /// Stops the process until an operator decides, and raises an alert.
@@ -145,7 +145,7 @@ package struct ProcessMachine {
 
     /// Continues a stuck process. If it is stuck for another reason as well, it gets stuck again.
     mutating func clearStuck() {
-        guard state.status == .stuck, state.outcome == nil else { return }
+        guard state.status == .stuck, !state.isBeingCompensated else { return }
         record(ProcessEvent(.resumed, until: deadline))
     }
 }

@@ -45,11 +45,7 @@ enum CoreScalar {
         guard !text.hasPrefix("_"), let first = unsigned.first, "0123456789.".contains(first) else { return .none }
 
         for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] where unsigned.hasPrefix(prefix) {
-            let digits = unsigned.dropFirst(2)
-            guard !digits.isEmpty, digits.allSatisfy({ $0.hexDigitValue ?? radix < radix }) else { return .none }
-            // YAML 1.2 has no binary numbers, and allows neither signs nor underscores after a prefix.
-            guard radix != 2, unsigned == text, let number = Int(digits, radix: radix) else { throw ambiguous(text) }
-            return .int(number)
+            return try integer(text, unsigned: unsigned, radix: radix)
         }
 
         guard unsigned.allSatisfy({ "0123456789.eE+-".contains($0) }), let number = Double(withoutUnderscores) else {
@@ -61,6 +57,22 @@ enum CoreScalar {
         if whole == unsigned { return Int(text).map(CeleryValue.int) ?? .bigInt(text.filter { $0 != "+" }) }
         guard number.isFinite else { throw ambiguous(text) }
         return .double(number)
+    }
+
+    /// The integer that a scalar with a prefix such as `0x` is, or nil if it has other characters than digits.
+    ///
+    /// - Parameter unsigned: The text without its sign and its underscores.
+    private static func integer(_ text: String, unsigned: Substring, radix: Int) throws(TemplateError) -> CeleryValue? {
+        let digits = unsigned.dropFirst("0x".count)
+        let hasOnlyDigits = digits.allSatisfy { character in
+            guard let value = character.hexDigitValue else { return false }
+            return value < radix
+        }
+        guard !digits.isEmpty, hasOnlyDigits else { return .none }
+
+        // YAML 1.2 has no binary numbers, and allows neither signs nor underscores after a prefix.
+        guard radix != 2, unsigned == text, let number = Int(digits, radix: radix) else { throw ambiguous(text) }
+        return .int(number)
     }
 
     private static func ambiguous(_ text: String) -> TemplateError {

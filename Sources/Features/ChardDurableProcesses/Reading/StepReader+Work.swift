@@ -49,7 +49,7 @@ extension StepReader {
             let isValid = node.scalar?.string.hasPrefix("{{") ?? fits(emptyCollection)
             if !isValid { section.report("must be \(expectedType)", key) }
         }
-        return section.template(key, mustBe: expectedType, fits)
+        return section.typedTemplate(key, mustBe: expectedType, fits: fits)
     }
 
     private func approval() -> TimedWork? {
@@ -67,10 +67,10 @@ extension StepReader {
         case (.some, nil): return details.name("signal").map { (.signal($0), details.positiveDuration("within")) }
         case (nil, .some):
             details.reject("within", "has no effect on a timer; remove it")
-            let time = details.template(
+            let time = details.typedTemplate(
                 "until",
                 mustBe: "a time such as 2026-03-01T08:00:00Z, or seconds since 1970",
-                Self.isTime
+                fits: Self.isTime
             )
             return time.map { (.until($0), nil) }
         default:
@@ -87,14 +87,14 @@ extension StepReader {
     }
 
     private func failure() -> StepDefinition.Work? {
-        let message = section.template("fail", mustBe: "a message, as in \"no stock for {{input.id}}\"") {
+        let message = section.typedTemplate("fail", mustBe: "a message, as in \"no stock for {{input.id}}\"") {
             $0.stringValue?.isEmpty == false
         }
         return message.map { .fail($0) }
     }
 
     private func subprocess() -> StepDefinition.Work? {
-        let input = section.template("input", mustBe: "a map, as in {order: \"{{input.order_id}}\"}") {
+        let input = section.typedTemplate("input", mustBe: "a map, as in {order: \"{{input.order_id}}\"}") {
             $0.mapValue != nil
         }
         let text = section.name("version") ?? "*"

@@ -15,26 +15,29 @@ struct StepReader {
         if hasValidCharacters, (1...maxNameBytes).contains(name.utf8.count) { return }
 
         let signs = allowsDots ? "'.', '_' or '-'" : "'_' or '-'"
-        log.add("\(subject) must be 1 to 100 letters, digits, \(signs), not \"\(name.prefix(100))\"", line: line)
+        log.add(
+            "\(subject) must be 1 to \(maxNameBytes) letters, digits, \(signs), not \"\(name.prefix(100))\"",
+            line: line
+        )
     }
 
     /// Reads an entry of `steps` or `finally`. Returns nil if a problem prevents that.
     static func step(_ entry: DefinitionSection.Entry, isFinally: Bool, _ log: ProblemLog) -> StepDefinition? {
         checkStepName(entry, log)
-        guard let section = DefinitionSection(entry.node, "step \(entry.name)", log), let kind = kind(of: section)
-        else { return nil }
+        guard let section = DefinitionSection(entry.node, "step \(entry.name)", log) else { return nil }
+        guard let kind = kind(of: section) else { return nil }
 
         // Misplaced `undo` and `within` are reported with a reason instead of as unknown keys.
         let explained = [DefinitionKey.undo, .within].filter { key in
             section[key.name] != nil && !kind.keys.contains { $0.name == key.name }
         }
         section.expect(keys: kind.keys + explained)
-        return StepReader(section: section).step(entry.name, kind, isFinally: isFinally)
+        return StepReader(section: section).step(named: entry.name, kind: kind, isFinally: isFinally)
     }
 
     private static func checkStepName(_ entry: DefinitionSection.Entry, _ log: ProblemLog) {
         check(entry.name, "a step name", log, entry.line)
-        if TemplatePath.roots.contains(entry.name) || log.isStrict && entry.name == "loop" {
+        if TemplatePath.roots.contains(entry.name) || (log.isStrict && entry.name == "loop") {
             log.add("the step name \(entry.name) is reserved for expressions; rename the step", line: entry.line)
         } else if log.isStrict, entry.name.hasPrefix("-") {
             log.add("the step name \(entry.name) starts with a minus sign; rename the step", line: entry.line)
@@ -51,7 +54,7 @@ struct StepReader {
         return nil
     }
 
-    private func step(_ name: String, _ kind: StepKind, isFinally: Bool) -> StepDefinition? {
+    private func step(named name: String, kind: StepKind, isFinally: Bool) -> StepDefinition? {
         guard let (work, innerTimeout) = work(kind) else { return nil }
         var step = StepDefinition(name, work)
         step.isFinally = isFinally
@@ -62,22 +65,26 @@ struct StepReader {
         step.catches = catches()
         step.loop = loop()
 
-        if step.isOptional, step.catches.contains(where: { $0.pattern == "*" }) {
+        if step.isOptional, step.catches.contains(where: { $0.pattern == ErrorType.wildcardPattern }) {
             section.report("has no effect, because catch handles every error; remove one of them", "optional")
         }
         switch work {
+        case .task, .process:
+            readCallOptions(into: &step)
         case .pause, .until, .first, .fail:
             section.reject("within", "has no effect on this type of step; remove it")
+            rejectUndo()
         case .approval, .signal:
             if innerTimeout != nil {
                 section.reject("within", "is also set inside \(kind.rawValue); remove one of them")
             }
-        case .task, .process:
-            readCallOptions(into: &step)
-            return step
+            rejectUndo()
         }
-        if section["undo"] != nil { section.report("is only for task and process steps; remove it", "undo") }
         return step
+    }
+
+    private func rejectUndo() {
+        if section["undo"] != nil { section.report("is only for task and process steps; remove it", "undo") }
     }
 
     /// Reads the options of a step that runs a task or a subprocess.
@@ -90,7 +97,9 @@ struct StepReader {
         step.undo = section.section("undo", keys: DefinitionKey.task).flatMap(Self.task)
 
         for pattern in step.noRetry { check(pattern: pattern, in: "no_retry") }
-        if step.noRetry.contains("*") { section.report("cannot be \"*\"; remove retries instead", "no_retry") }
+        if step.noRetry.contains(ErrorType.wildcardPattern) {
+            section.report("cannot be \"*\"; remove retries instead", "no_retry")
+        }
         if section["retries"] == nil {
             for key in ["backoff", "no_retry"] { section.reject(key, "has no effect without retries; add retries") }
         }
@@ -103,7 +112,7 @@ struct StepReader {
         if atOnce != nil, section["each"] == nil { section.report("has no effect without each", "at_once") }
         let limit = DefinitionKey.counts.upperBound
         let expectedType = "a list of at most \(limit) items, as in \"{{input.items}}\""
-        let list = section.template("each", mustBe: expectedType) { value in
+        let list = section.typedTemplate("each", mustBe: expectedType) { value in
             guard let items = value.arrayValue else { return false }
             return items.count <= limit
         }
@@ -128,7 +137,7 @@ struct StepReader {
         let isClass = pattern.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
             TemplatePath.isKey(String($0))
         }
-        guard !isClass, pattern != "*" else { return }
+        guard !isClass, pattern != ErrorType.wildcardPattern else { return }
         section.report("has the invalid error \"\(pattern.prefix(80))\"; write Class, module.Class or \"*\"", key)
     }
 

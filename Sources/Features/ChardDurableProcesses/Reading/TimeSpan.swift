@@ -8,6 +8,13 @@ package enum TimeSpan {
         ("s", 1),
         ("ms", 0.001),
     ]
+    /// The units in which durations are written, the largest first.
+    private static let textUnits: [(name: String, milliseconds: Int)] = [
+        ("d", 86_400_000),
+        ("h", 3_600_000),
+        ("m", 60_000),
+        ("s", 1000),
+    ]
     /// About a hundred years.
     private static let maxSeconds = 3.2e9
 
@@ -35,10 +42,8 @@ package enum TimeSpan {
 
     /// A duration in the largest unit, up to days, that gives a whole number, such as `2d` or `90s`.
     package static func text(_ milliseconds: Int) -> String {
-        let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)]
-        for (unit, size) in units where milliseconds > 0 && milliseconds.isMultiple(of: size) {
-            return "\(milliseconds / size)\(unit)"
-        }
-        return "\(milliseconds)ms"
+        let unit = textUnits.first { milliseconds.isMultiple(of: $0.milliseconds) }
+        guard milliseconds > 0, let unit else { return "\(milliseconds)ms" }
+        return "\(milliseconds / unit.milliseconds)\(unit.name)"
     }
 }

@@ -4,7 +4,7 @@ import CeleryProtocol
 package struct Job: Sendable, Hashable, CustomStringConvertible {
     package var step: String
     package var item: Int?
-    /// Selects an entry of `ProcessState.formers` instead of the current attempt.
+    /// Selects an entry of `ProcessState.formerJobs` instead of the current attempt.
     package var former: Int?
 
     package init(_ step: String, item: Int? = nil, former: Int? = nil) {
@@ -66,7 +66,7 @@ package struct JobState: Sendable, Hashable {
     /// The number of attempts that make the job doubtful.
     var doubts = 0
     /// Calls up to this number were compensated or superseded, so their success cannot become its result.
-    var writtenOff = 0
+    var lastSupersededCall = 0
     /// The values that the job's compensation refers to, by path. They are saved before the process's values change.
     var pins: CeleryMap?
     /// The calls of the latest compensations that timed out. They may still succeed.
@@ -78,6 +78,24 @@ package struct JobState: Sendable, Hashable {
 
     /// Whether an attempt or a compensation is under way.
     package var isActive: Bool { status == .running || status == .undoing }
+
+    /// Whether the job's compensation has begun and not succeeded.
+    var isBeingCompensated: Bool { status == .undoing || status == .undoResting }
+
+    /// Whether the process's values have changed since the job's last attempt, which is when a job gets its pins.
+    var usesOutdatedValues: Bool { pins != nil }
+
+    /// Whether an item stays as it is when its step starts again.
+    var isKept: Bool { status == .done || status == .running }
+
+    /// Whether the job has a timeout, a timer or a retry at or before this time.
+    func isDue(by time: Int) -> Bool {
+        guard let due else { return false }
+        return due <= time
+    }
+
+    /// Whether the job may start only after this time.
+    func isDelayed(at time: Int) -> Bool { (due ?? 0) > time }
 
     /// Whether an effect may be left, if its step has any.
     var needsUndoing: Bool {

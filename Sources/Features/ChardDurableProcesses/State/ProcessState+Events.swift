@@ -36,7 +36,7 @@ extension ProcessState {
             status = .stuck
             reason = event.text
             deadline = nil
-            if outcome == nil, ending == nil, reopenedFrom == nil { errorType = event.type }
+            if !isBeingCompensated, !isInFinally, !isReopened { errorType = event.type }
         case .corrected:
             input = event.value?.mapValue ?? [:]
             inputArtifact = event.artifact
@@ -92,10 +92,10 @@ extension ProcessState {
 
     /// Continues with a late success or with `finally` if the process was stuck there, and otherwise with its steps.
     private mutating func resume(_ event: ProcessEvent) {
-        if reopenedFrom != nil {
+        if isReopened {
             status = .undoing
             reason = cause
-        } else if ending != nil {
+        } else if isInFinally {
             status = .running
             reason = cause
         } else {

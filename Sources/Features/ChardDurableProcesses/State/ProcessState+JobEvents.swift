@@ -3,39 +3,61 @@ import OrderedCollections
 
 /// What the events of steps and items change.
 extension ProcessState {
-    /// How many compensations that timed out are remembered for each job.
-    private static let maxLapsedUndos = 100
-
     mutating func apply(_ event: ProcessEvent, to job: Job, at time: Int) {
         switch event.kind {
         case .listed: steps[job.step, default: StepState()].list = KeptValue(event)
         case .opened: open(job.step, count: event.value?.intValue ?? 0, at: time)
-        case .reset: reset(job.step, event)
+        case .reset: resetStep(job.step, by: event)
         case .dropped: steps[job.step] = nil
         case .repeated:
             self[job].round = event.call ?? 1
             steps[job.step]?.previous = KeptValue(event)
         case .late: addLateSuccess(event, of: job, at: time)
-        case .retired: retire(job, as: event.text.flatMap(FormerJob.Fate.init) ?? .kept)
-        case .pinned where event.call != nil: unsettled[event.call ?? 0]?.pins = event.value?.mapValue ?? [:]
-        case .dismissed where event.call != nil: unsettled[event.call ?? 0]?.isInDoubt = false
-        case .dismissed: formers[job.former ?? 0] = nil
-        case .held: formers[job.former ?? 0]?.fate = .held
-        case .released where job.former != nil:
-            formers[job.former ?? 0]?.fate = event.text.flatMap(FormerJob.Fate.init) ?? .kept
-        case .undone:
-            self[job].markUndone()
-            if let former = job.former { formers[former] = nil }
-            if status == .stuck, outcome != nil {
-                status = .undoing
-                reason = cause ?? reason
-            }
-        default: self[job] = updatedState(of: job, after: event, at: time)
+        case .retired: retire(job, as: event.fate)
+        case .pinned: pin(job, call: event.call, values: event.value?.mapValue ?? [:])
+        case .dismissed: dismiss(job, call: event.call)
+        case .held: setFate(.held, of: job)
+        case .released where job.former != nil: setFate(event.fate, of: job)
+        case .undone: markUndone(job)
+        default: applyToAttempt(event, of: job, at: time)
         }
     }
 
-    /// The state of a job after an event that concerns its current attempt or its compensation.
-    private mutating func updatedState(of key: Job, after event: ProcessEvent, at time: Int) -> JobState {
+    /// Saves values for the compensation of an unsettled call or, without a call, of the job itself.
+    private mutating func pin(_ job: Job, call: Int?, values: CeleryMap) {
+        if let call {
+            unsettled[call]?.pins = values
+        } else {
+            self[job].pins = values
+        }
+    }
+
+    /// Ends the doubt about an unsettled call or, without a call, forgets a former job.
+    private mutating func dismiss(_ job: Job, call: Int?) {
+        if let call {
+            unsettled[call]?.isInDoubt = false
+        } else if let number = job.former {
+            formerJobs[number] = nil
+        }
+    }
+
+    private mutating func setFate(_ fate: FormerJob.Fate, of job: Job) {
+        guard let number = job.former else { return }
+        formerJobs[number]?.fate = fate
+    }
+
+    /// Ends a job's compensation, and continues that of a process that was stuck on it.
+    private mutating func markUndone(_ job: Job) {
+        self[job].markUndone()
+        if let number = job.former { formerJobs[number] = nil }
+        if status == .stuck, isBeingCompensated {
+            status = .undoing
+            reason = cause ?? reason
+        }
+    }
+
+    /// Applies an event that concerns a job's current attempt or its compensation.
+    private mutating func applyToAttempt(_ event: ProcessEvent, of key: Job, at time: Int) {
         var job = self[key]
         switch event.kind {
         case .began:
@@ -43,7 +65,7 @@ extension ProcessState {
             calls = max(calls, job.call)
         case .ended:
             job.succeed(event, at: time)
-            rank(&job)
+            assignRank(to: &job)
         case .failed, .lapsed:
             job.fail(event)
             if let call = event.call {
@@ -56,34 +78,24 @@ extension ProcessState {
             }
             if event.until == nil {
                 job.ended = time
-                rank(&job)
+                assignRank(to: &job)
             }
         case .skipped:
             job.skip(event, at: time)
-            if job.isDoubtful, job.rank == 0 { rank(&job) }
-        case .pinned: job.pins = event.value?.mapValue ?? [:]
+            if job.isDoubtful, job.rank == 0 { assignRank(to: &job) }
         case .undoBegan:
             job.beginUndoing(event)
             calls = max(calls, job.undoCall)
-        case .undoFailed:
-            job.status = .undoResting
-            job.error = event.text
-            job.due = event.until
-            if let call = event.call { job.lapsedUndos = job.lapsedUndos.suffix(Self.maxLapsedUndos - 1) + [call] }
-        case .undoHalved:
-            job.status = .undoResting
-            job.due = nil
-            job.undoTries = 0
-            job.isHalfUndone = true
-            job.lapsedUndos = []
+        case .undoFailed: job.failUndoing(event)
+        case .undoHalved: job.markHalfUndone()
         case .hastened, .released: job.due = nil
         default: break
         }
-        return job
+        self[key] = job
     }
 
     /// Gives a job that has ended the next position in the order of compensation.
-    private mutating func rank(_ job: inout JobState) {
+    private mutating func assignRank(to job: inout JobState) {
         ends += 1
         job.rank = ends
     }
@@ -94,7 +106,7 @@ extension ProcessState {
         unsettled[call] = nil
 
         var job = self[attempt.job]
-        if attempt.isInDoubt, call > job.writtenOff, job.doubts > 0 {
+        if attempt.isInDoubt, call > job.lastSupersededCall, job.doubts > 0 {
             job.doubts -= 1
             job.isDoubtful = job.doubts > 0
             self[attempt.job] = job
@@ -109,9 +121,9 @@ extension ProcessState {
         late.result = event.value ?? .null
         late.artifact = event.artifact
         late.firstCall = attempt.firstCall
-        rank(&late)
+        assignRank(to: &late)
         calls = max(calls, number)
-        formers[number] = FormerJob(job: attempt.job, state: late, fate: .undecided)
+        formerJobs[number] = FormerJob(job: attempt.job, state: late, fate: .undecided)
     }
 
     /// Moves a job's effect so far to the former job that `key` names.
@@ -121,11 +133,11 @@ extension ProcessState {
         var former = self[current]
         if former.status != .done { former.status = .failed }
         former.due = nil
-        if former.rank == 0 { rank(&former) }
+        if former.rank == 0 { assignRank(to: &former) }
         calls = max(calls, number)
-        formers[number] = FormerJob(job: current, state: former, fate: fate)
+        formerJobs[number] = FormerJob(job: current, state: former, fate: fate)
 
-        self[current].writeOff()
+        self[current].supersedeAttempts()
         self[current].isDoubtful = false
         self[current].firstCall = 0
     }
@@ -140,7 +152,7 @@ extension ProcessState {
 
         var item = JobState()
         // Unsettled attempts belong to the items of an earlier list.
-        if !unsettled.isEmpty { item.writtenOff = calls }
+        if !unsettled.isEmpty { item.lastSupersededCall = calls }
         // Items that are done stay so when a step starts again.
         let newItems = Array(repeating: item, count: max(0, count - state.items.count))
         state.items = ItemStates(Array(state.items) + newItems)
@@ -148,9 +160,9 @@ extension ProcessState {
     }
 
     /// Prepares a step to start again. The event's `value` decides which items it keeps.
-    private mutating func reset(_ step: String, _ event: ProcessEvent) {
+    private mutating func resetStep(_ step: String, by event: ProcessEvent) {
         guard var state = steps[step] else { return }
-        state.job = reset(state.job, mayRun: state.items.isEmpty)
+        state.job = resetJob(state.job, mayRun: state.items.isEmpty)
         state.job.due = event.until
         if event.text == ProcessEvent.Note.restart {
             state.job.round = 1
@@ -159,11 +171,11 @@ extension ProcessState {
 
         if event.value == nil {
             // A retry repeats only the items that are neither done nor running.
-            state.items = ItemStates(state.items.map { $0.isKept ? $0 : reset($0, mayRun: false) })
+            state.items = ItemStates(state.items.map { $0.isKept ? $0 : resetJob($0, mayRun: false) })
         } else if let origins = event.value?.arrayValue {
             // The list has changed. Each new item has the index of the old item that it continues, or null.
             var fresh = JobState()
-            fresh.writtenOff = calls
+            fresh.lastSupersededCall = calls
             let items = state.items
             let newItems = origins.map { origin -> JobState in
                 guard let index = origin.intValue, items.indices.contains(index) else { return fresh }
@@ -182,91 +194,23 @@ extension ProcessState {
     /// A pending job that keeps what is needed to compensate an attempt in doubt.
     ///
     /// - Parameter mayRun: Whether a job that is running counts as an attempt in doubt.
-    private mutating func reset(_ former: JobState, mayRun: Bool) -> JobState {
+    private mutating func resetJob(_ former: JobState, mayRun: Bool) -> JobState {
         var job = JobState()
         job.call = former.call
         job.rank = former.rank
         job.round = former.round
         job.doubts = former.doubts
-        job.writtenOff = former.writtenOff
-        job.isDoubtful = former.isDoubtful || mayRun && former.status == .running
+        job.lastSupersededCall = former.lastSupersededCall
+        job.isDoubtful = former.isDoubtful || (mayRun && former.status == .running)
         guard job.isDoubtful else { return job }
         job.pins = former.pins
         job.firstCall = former.firstCall
-        if job.rank == 0 { rank(&job) }
+        if job.rank == 0 { assignRank(to: &job) }
         return job
     }
 }
 
-extension JobState {
-    /// Whether an item stays as it is when its step starts again.
-    var isKept: Bool { status == .done || status == .running }
-
-    /// Ensures that the success of an attempt so far cannot become the job's result.
-    fileprivate mutating func writeOff() {
-        writtenOff = max(writtenOff, call)
-        doubts = 0
-    }
-
-    fileprivate mutating func begin(_ event: ProcessEvent, at time: Int) {
-        status = .running
-        call = event.call ?? 0
-        due = event.until
-        if tries == 0 { began = time }
-        tries += 1
-        ended = nil
-        pins = nil
-        if firstCall == 0 { firstCall = call }
-    }
-
-    fileprivate mutating func succeed(_ event: ProcessEvent, at time: Int) {
-        status = .done
-        result = event.value ?? .null
-        due = nil
-        ended = time
-        artifact = event.artifact
-        isManual = event.text == ProcessEvent.Note.manual
-        error = isManual ? nil : event.text
-        errorType = nil
-        if doubts > 0 { writeOff() }
-        isDoubtful = false
-    }
-
-    fileprivate mutating func fail(_ event: ProcessEvent) {
-        status = event.until == nil ? .failed : .resting
-        due = event.until
-        error = event.text
-        errorType = event.type
-        result = .null
-        artifact = nil
-        if event.kind == .lapsed {
-            isDoubtful = true
-            doubts += 1
-        }
-    }
-
-    fileprivate mutating func skip(_ event: ProcessEvent, at time: Int) {
-        // Storage format 2 skipped running calls without a note, and without a `lapsed` event before it.
-        if status == .running, event.text == nil { isDoubtful = true }
-        status = .skipped
-        due = nil
-        ended = time
-        isManual = event.text == ProcessEvent.Note.manual
-        isBypassed = event.text == ProcessEvent.Note.branch
-    }
-
-    fileprivate mutating func beginUndoing(_ event: ProcessEvent) {
-        status = .undoing
-        undoCall = event.call ?? 0
-        due = event.until
-        undoTries += 1
-        writeOff()
-    }
-
-    fileprivate mutating func markUndone() {
-        status = .undone
-        due = nil
-        isDoubtful = false
-        lapsedUndos = []
-    }
+extension ProcessEvent {
+    /// The fate that a `retired` or `released` event gives a former job.
+    fileprivate var fate: FormerJob.Fate { text.flatMap(FormerJob.Fate.init) ?? .kept }
 }

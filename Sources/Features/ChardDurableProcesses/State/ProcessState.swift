@@ -64,7 +64,7 @@ package struct ProcessState: Sendable, Hashable {
     /// When the whole process times out.
     package var deadline: Int?
     /// Earlier attempts and rounds whose effects may have to be compensated.
-    package var formers = FormerJobs()
+    package var formerJobs = FormerJobs()
     /// The attempts that have not succeeded, but whose success may still be reported.
     var unsettled = UnsettledCalls()
     /// Why the process ends as it does. It restores `reason` when the process is no longer stuck.
@@ -80,13 +80,13 @@ package struct ProcessState: Sendable, Hashable {
     package var depth: Int { parent?.depth ?? 0 }
 
     /// The number of jobs, including items and former jobs.
-    package var size: Int { steps.values.reduce(formers.count) { $0 + 1 + $1.items.count } }
+    package var size: Int { steps.values.reduce(formerJobs.count) { $0 + 1 + $1.items.count } }
 
     /// The time of the next timer, timeout or retry, if any.
     package var due: Int? {
         guard !status.isOver else { return nil }
-        var due = min(deadline ?? .max, formers.due)
-        let mayBegin = status == .running || outcome != nil
+        var due = min(deadline ?? .max, formerJobs.due)
+        let mayBegin = status == .running || isBeingCompensated
         for step in steps.values {
             if let time = step.job.due, mayBegin || step.job.isActive { due = min(due, time) }
             due = min(due, step.items.summary.timeout, mayBegin ? step.items.summary.restart : .max)
@@ -97,14 +97,14 @@ package struct ProcessState: Sendable, Hashable {
     /// The state of a step, an item or a former job. One that has no events is pending.
     package subscript(job: Job) -> JobState {
         get {
-            if let former = job.former { return formers[former]?.state ?? JobState() }
+            if let former = job.former { return formerJobs[former]?.state ?? JobState() }
             guard let step = steps[job.step] else { return JobState() }
             guard let item = job.item else { return step.job }
             return step.items.indices.contains(item) ? step.items[item] : JobState()
         }
         set {
             if let former = job.former {
-                formers[former]?.state = newValue
+                formerJobs[former]?.state = newValue
             } else if let item = job.item {
                 if steps[job.step]?.items.indices.contains(item) == true { steps[job.step]?.items[item] = newValue }
             } else {
@@ -120,12 +120,12 @@ package struct ProcessState: Sendable, Hashable {
             let items = step.items.search(limit: 1) { $0.firstCall <= call && call <= $0.lastCall }
             if let item = items.first { return Job(name, item: item) }
         }
-        return formers.current.first { self[$0].awaitedCall == call }
+        return formerJobs.current.first { self[$0].awaitedCall == call }
     }
 
     /// The calls without a report. For those that are late, the process has stopped waiting.
     package var openCalls: [(call: Int, isLate: Bool)] {
-        let jobs = steps.keys.flatMap(jobs(of:)) + formers.current
+        let jobs = steps.keys.flatMap(jobs(of:)) + formerJobs.current
         let awaited = jobs.compactMap { self[$0].awaitedCall }
         let inDoubt = unsettled.all.filter(\.attempt.isInDoubt).map(\.call)
         return awaited.map { (call: $0, isLate: false) } + inDoubt.map { (call: $0, isLate: true) }

@@ -40,8 +40,10 @@ extension ExpressionParser {
         return .path(TemplatePath(root: name, keys: []))
     }
 
-    /// Whether another item follows in a list that `closing` ends. A trailing comma is allowed.
-    private mutating func hasItem(before closing: String, isFirst: Bool) throws(TemplateError) -> Bool {
+    /// Consumes the comma before the next item of a list, or the `closing` sign. A trailing comma is allowed.
+    ///
+    /// - Returns: Whether an item follows.
+    private mutating func advanceToItem(before closing: String, isFirst: Bool) throws(TemplateError) -> Bool {
         if scanner.take(closing) { return false }
         guard isFirst || scanner.take(",") else { throw scanner.unexpected(expected: "',' or '\(closing)'") }
         return !scanner.take(closing)
@@ -49,14 +51,14 @@ extension ExpressionParser {
 
     private mutating func list() throws(TemplateError) -> Node {
         var items: [Node] = []
-        while try hasItem(before: "]", isFirst: items.isEmpty) { items.append(try expression()) }
+        while try advanceToItem(before: "]", isFirst: items.isEmpty) { items.append(try expression()) }
         return .list(items)
     }
 
     private mutating func map() throws(TemplateError) -> Node {
         var keys: [Node] = []
         var values: [Node] = []
-        while try hasItem(before: "}", isFirst: keys.isEmpty) {
+        while try advanceToItem(before: "}", isFirst: keys.isEmpty) {
             let key = try expression()
             guard !keys.contains(key) else { throw scanner.error("a map has the same key twice") }
             keys.append(key)
@@ -133,14 +135,13 @@ extension ExpressionParser {
         var arguments = [Node?](repeating: nil, count: parameters.count)
         var count = 0
         let hasArguments = scanner.take("(")
-        while hasArguments, try hasItem(before: ")", isFirst: count == 0) {
-            // The filter `map` takes only keyword arguments.
-            var index = filter == .map ? nil : Optional(count)
-            var lookahead = scanner
-            let name = lookahead.identifier()
-            if !name.isEmpty, !lookahead.take("=="), lookahead.take("=") {
-                scanner = lookahead
+        while hasArguments, try advanceToItem(before: ")", isFirst: count == 0) {
+            let index: Int?
+            if let name = takeArgumentName() {
                 index = parameters.firstIndex(of: name)
+            } else {
+                // The filter `map` takes only keyword arguments.
+                index = filter == .map ? nil : count
             }
             guard let index, index < parameters.count, arguments[index] == nil else { throw usage(of: filter) }
             arguments[index] = try expression()
@@ -151,6 +152,15 @@ extension ExpressionParser {
         // A wrong method of rounding is reported when the definition is published.
         if filter == .round, case .constant(let method) = arguments[1] { _ = try ExactNumber.Rounding(method) }
         return arguments
+    }
+
+    /// Consumes the `name=` of a keyword argument, and returns the name. Returns nil before a positional argument.
+    private mutating func takeArgumentName() -> String? {
+        var lookahead = scanner
+        let name = lookahead.identifier()
+        guard !name.isEmpty, !lookahead.take("=="), lookahead.take("=") else { return nil }
+        scanner = lookahead
+        return name
     }
 
     private func usage(of filter: Filter) -> TemplateError {

@@ -2,6 +2,12 @@ import CeleryProtocol
 
 /// Reads the words, signs, numbers and strings of an expression. Whitespace before each of them is skipped.
 struct ExpressionScanner {
+    /// How many characters before and after the position an error quotes.
+    private static let excerptBefore = 60
+    private static let excerptAfter = 40
+    /// How many characters of an unexpected token an error quotes.
+    private static let maxQuotedTokenLength = 40
+
     private let source: [Unicode.Scalar]
     var position = 0
 
@@ -16,7 +22,7 @@ struct ExpressionScanner {
     func isAt(_ text: String) -> Bool { source[position...].starts(with: text.unicodeScalars) }
 
     mutating func skipSpace() {
-        while self[0]?.properties.isWhitespace == true { position += 1 }
+        while let scalar = self[0], scalar.properties.isWhitespace { position += 1 }
     }
 
     /// Consumes the text if it follows, and returns whether it did.
@@ -30,10 +36,12 @@ struct ExpressionScanner {
     /// Consumes a keyword if it follows and is not the start of a longer name.
     mutating func take(word: String) -> Bool {
         skipSpace()
-        guard isAt(word), self[word.utf8.count].map(TemplatePath.isKeyCharacter) != true else { return false }
+        guard isAt(word), !isKeyCharacter(at: word.utf8.count) else { return false }
         position += word.utf8.count
         return true
     }
+
+    private func isKeyCharacter(at offset: Int) -> Bool { self[offset].map(TemplatePath.isKeyCharacter) ?? false }
 
     private mutating func take(while belongs: (Unicode.Scalar) -> Bool) -> String {
         var text = ""
@@ -71,7 +79,7 @@ struct ExpressionScanner {
 
     /// Reads an integer or a float. Returns nil if no number follows.
     mutating func number() throws(TemplateError) -> CeleryValue? {
-        guard isDigit(at: 0) || self[0] == "." && isDigit(at: 1) else { return .none }
+        guard isDigit(at: 0) || (self[0] == "." && isDigit(at: 1)) else { return .none }
         let whole = digits()
         var text = whole
         if self[0] == "." {
@@ -84,7 +92,7 @@ struct ExpressionScanner {
             throw error("the number \(text) has a leading zero; remove it, or use quotes for a string")
         }
         // A minus sign after a number is an operator, although names can contain it.
-        if let next = self[0], next != "-", TemplatePath.isKeyCharacter(next) { throw unexpected() }
+        if self[0] != "-", isKeyCharacter(at: 0) { throw unexpected() }
 
         if text == whole { return Int(text).map(CeleryValue.int) ?? .bigInt(text) }
         guard let number = Double(text), number.isFinite else { throw error("the number \(text) is too large") }
@@ -133,17 +141,18 @@ struct ExpressionScanner {
             return scalar
         }
 
-        let hex = (1...4).compactMap { self[$0] }.filter(\.properties.isASCIIHexDigit)
-        guard self[0] == "u", hex.count == 4,
+        let digitCount = 4
+        let hex = (1...digitCount).compactMap { self[$0] }.filter(\.properties.isASCIIHexDigit)
+        guard self[0] == "u", hex.count == digitCount,
             let scalar = UInt32(String(String.UnicodeScalarView(hex)), radix: 16).flatMap(Unicode.Scalar.init)
         else { throw error(#"a string has an unknown escape; use \n, \r, \t, \uXXXX, \', \" or \\"#) }
-        position += 5
+        position += 1 + digitCount
         return scalar
     }
 
     /// An error that quotes the source around the position.
     func error(_ reason: String) -> TemplateError {
-        let shown = max(0, position - 60)..<min(source.count, position + 40)
+        let shown = max(0, position - Self.excerptBefore)..<min(source.count, position + Self.excerptAfter)
         let text = String(String.UnicodeScalarView(source[shown].map { $0.properties.isWhitespace ? " " : $0 }))
         let before = shown.lowerBound > 0 ? "…" : ""
         let after = shown.upperBound < source.count ? "…" : ""
@@ -173,7 +182,7 @@ struct ExpressionScanner {
         let suffix = expected.map { "; expected \($0)" } ?? ""
         guard let scalar = lookahead[0] else { return error("the expression ends too early\(suffix)") }
         let word = lookahead.isAt("}}") ? "}}" : lookahead.name()
-        let token = word.isEmpty ? String(scalar) : String(word.prefix(40))
+        let token = word.isEmpty ? String(scalar) : String(word.prefix(Self.maxQuotedTokenLength))
         return error("unexpected '\(token)'\(suffix)")
     }
 }

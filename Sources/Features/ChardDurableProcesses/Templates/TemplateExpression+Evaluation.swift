@@ -8,14 +8,15 @@ extension TemplateExpression {
         case .constant(let value): return value
         case .path(let path): return try lookup(path)
         case .list(let items): return .array(try items.map { item throws(TemplateError) in try item.value(lookup) })
-        case .map(let keys, let values): return try Self.map(keys, values, lookup)
+        case .map(let keys, let values): return try Self.map(keys: keys, values: values, using: lookup)
         case .index(let container, let key): return try container.value(lookup).element(try key.value(lookup))
         case .arithmetic: return try operand(lookup).value
         case .concatenation(let parts):
             var text = ""
             for part in parts { try ExpressionLimits.append(try part.value(lookup).interpolated, to: &text) }
             return .string(text)
-        case .comparison(let operands, let operators): return .bool(try Self.holds(operands, operators, lookup))
+        case .comparison(let operands, let operators):
+            return .bool(try Self.holds(operators, between: operands, using: lookup))
         case .not(let operand): return .bool(try !operand.value(lookup).isTrue)
         case .and(let left, let right):
             let first = try left.value(lookup)
@@ -27,21 +28,23 @@ extension TemplateExpression {
             return try (condition.value(lookup).isTrue ? ifTrue : ifFalse).value(lookup)
         case .isDefined(let operand): return .bool(try operand.isDefined(lookup))
         case .isNone(let operand): return .bool(try operand.value(lookup).isNull)
-        case .filter(let input, .default, let arguments): return try input.value(default: arguments, lookup)
+        case .filter(let input, .default, let arguments): return try input.value(default: arguments, using: lookup)
         case .filter(let input, let filter, let arguments):
-            return try filter.apply(to: try input.value(lookup), try Self.values(arguments, lookup))
+            return try filter.apply(to: try input.value(lookup), try Self.values(of: arguments, using: lookup))
         }
     }
 
-    private static func values(_ arguments: [Self?], _ lookup: Template.Lookup) throws(TemplateError) -> [CeleryValue?]
-    {
+    private static func values(
+        of arguments: [Self?],
+        using lookup: Template.Lookup
+    ) throws(TemplateError) -> [CeleryValue?] {
         try arguments.map { argument throws(TemplateError) in try argument?.value(lookup) }
     }
 
     private static func map(
-        _ keys: [Self],
-        _ values: [Self],
-        _ lookup: Template.Lookup
+        keys: [Self],
+        values: [Self],
+        using lookup: Template.Lookup
     ) throws(TemplateError) -> CeleryValue {
         var map = CeleryMap()
         for (key, value) in zip(keys, values) {
@@ -56,14 +59,15 @@ extension TemplateExpression {
 
     /// Whether every comparison of a chain such as `a < b <= c` holds. It stops at the first that does not.
     private static func holds(
-        _ operands: [Self],
         _ operators: [Comparison],
-        _ lookup: Template.Lookup
+        between operands: [Self],
+        using lookup: Template.Lookup
     ) throws(TemplateError) -> Bool {
         var left = try operands[0].operand(lookup)
         for (comparison, next) in zip(operators, operands.dropFirst()) {
             let right = try next.operand(lookup)
-            guard try comparison.holds(left.value(beside: right), right.value(beside: left)) else { return false }
+            let holds = try comparison.holds(left.value(combinedWith: right), right.value(combinedWith: left))
+            guard holds else { return false }
             left = right
         }
         return true
@@ -71,7 +75,7 @@ extension TemplateExpression {
 
     /// Applies the filter `default` to this expression. Its arguments are the fallback, and whether that replaces false
     /// values too.
-    private func value(default arguments: [Self?], _ lookup: Template.Lookup) throws(TemplateError) -> CeleryValue {
+    private func value(default arguments: [Self?], using lookup: Template.Lookup) throws(TemplateError) -> CeleryValue {
         if let value = try definedValue(lookup), !value.isNull {
             let replacesFalse = try arguments[1]?.value(lookup).isTrue ?? false
             if value.isTrue || !replacesFalse { return value }
@@ -106,7 +110,7 @@ extension TemplateExpression {
             return try ifDefined { () throws(TemplateError) in try container.element(key) }
         case .filter(let input, let filter, let arguments) where filter.selectsAnItem:
             let input = try input.value(lookup)
-            let arguments = try Self.values(arguments, lookup)
+            let arguments = try Self.values(of: arguments, using: lookup)
             return try ifDefined { () throws(TemplateError) in try filter.apply(to: input, arguments) }
         default: return try value(lookup)
         }
@@ -120,7 +124,7 @@ extension TemplateExpression {
         var exact: CeleryValue?
 
         /// The value to calculate with if the other operand is `other`.
-        func value(beside other: Operand) -> CeleryValue { other.value.isDecimal ? exact ?? value : value }
+        func value(combinedWith other: Operand) -> CeleryValue { other.value.isDecimal ? exact ?? value : value }
     }
 
     private func operand(_ lookup: Template.Lookup) throws(TemplateError) -> Operand {
@@ -129,7 +133,8 @@ extension TemplateExpression {
         }
         let left = try leftExpression.operand(lookup)
         let right = try rightExpression.operand(lookup)
-        var result = Operand(value: try operation.apply(left.value(beside: right), right.value(beside: left)))
+        let calculated = try operation.apply(left.value(combinedWith: right), right.value(combinedWith: left))
+        var result = Operand(value: calculated)
 
         if case .double = result.value, let first = left.exact ?? ExactNumber(left.value)?.decimal {
             result.exact = try? operation.apply(first, right.exact ?? right.value)

@@ -30,16 +30,20 @@ struct Expectation: Sendable {
     init(_ section: DefinitionSection, _ targets: TestTargets) {
         section.expect(["status", "output", "error", "error_type", "steps", "calls", "elapsed"])
         for entry in section.entries { lines[entry.name] = entry.line }
-        status = Self.enumValue(section, "status", of: ProcessState.Status.allCases) ?? status
+        status = Self.enumValue(at: "status", in: section, among: ProcessState.Status.allCases) ?? status
         output = section.literal("output")
         elapsed = section.duration("elapsed")
         error = section.text("error")
         errorType = section.text("error_type")
-        if let expected = section.map("steps", titled: "expect.steps") { read(steps: expected, targets.definitions[0]) }
-        if section["calls"] != nil { calls = section.items("calls").compactMap { Self.call($0, targets, section.log) } }
+        if let expected = section.map("steps", titled: "expect.steps") {
+            read(steps: expected, of: targets.definitions[0])
+        }
+        if section["calls"] != nil {
+            calls = section.items("calls").compactMap { Self.call($0, targets: targets, log: section.log) }
+        }
     }
 
-    private mutating func read(steps section: DefinitionSection, _ definition: ProcessDefinition) {
+    private mutating func read(steps section: DefinitionSection, of definition: ProcessDefinition) {
         let statuses: [JobState.Status] = [
             .pending, .running, .resting, .done, .failed, .skipped, .undoing, .undoResting, .undone,
         ]
@@ -49,7 +53,7 @@ struct Expectation: Sendable {
                 let names = definition.steps.map(\.name).joined(separator: ", ")
                 section.report("is not a step; use one of \(names)", entry.name)
             }
-            if let status = Self.enumValue(section, entry.name, of: statuses) {
+            if let status = Self.enumValue(at: entry.name, in: section, among: statuses) {
                 steps.append((job, status, entry.line))
             }
         }
@@ -57,18 +61,18 @@ struct Expectation: Sendable {
 
     /// The case that the key's string names. `words` are the valid cases, which a problem lists.
     private static func enumValue<Word: RawRepresentable<String>>(
-        _ section: DefinitionSection,
-        _ key: String,
-        of words: [Word]
+        at key: String,
+        in section: DefinitionSection,
+        among words: [Word]
     ) -> Word? {
         guard let text = section.text(key) else { return nil }
-        if let enumValue = Word(rawValue: text) { return enumValue }
+        if let word = Word(rawValue: text) { return word }
         section.report("must be one of \(words.map(\.rawValue).joined(separator: ", ")), not \(text)", key)
         return nil
     }
 
     /// Reads an item of `calls`, which is a name or a map.
-    private static func call(_ node: Node, _ targets: TestTargets, _ log: ProblemLog) -> Call? {
+    private static func call(_ node: Node, targets: TestTargets, log: ProblemLog) -> Call? {
         var call = Call(target: node.scalar?.string ?? "", line: node.mark?.line)
         if node.scalar == nil {
             guard let section = DefinitionSection(node, "call", log) else { return nil }
@@ -108,7 +112,7 @@ struct Expectation: Sendable {
         if let output, !output.matches(state.output) {
             fail("output", ProcessText.json(output), ProcessText.json(state.output))
         }
-        if let error, state.reason?.contains(error) != true {
+        if let error, !Self.reason(of: state, contains: error) {
             fail("error", "containing \"\(error)\"", state.reason.map { "\"\($0)\"" } ?? "none")
         }
         if let errorType, !ErrorType.matches(state.errorType, errorType) {
@@ -120,12 +124,17 @@ struct Expectation: Sendable {
         if let elapsed, elapsed != run.elapsed {
             fail("elapsed", ProcessText.duration(elapsed), ProcessText.duration(run.elapsed))
         }
-        if let failure = firstDifference(run.calls) { failures.append(failure) }
+        if let failure = firstDifference(from: run.calls) { failures.append(failure) }
         return failures
     }
 
+    private static func reason(of state: ProcessState, contains text: String) -> Bool {
+        guard let reason = state.reason else { return false }
+        return reason.contains(text)
+    }
+
     /// The first call that is not as expected. After one difference, the following calls would all differ too.
-    private func firstDifference(_ actualCalls: [TestRun.Call]) -> Failure? {
+    private func firstDifference(from actualCalls: [TestRun.Call]) -> Failure? {
         guard let calls else { return nil }
         for (index, call) in calls.enumerated() {
             let title = "expected call \(index + 1) to be \(call.target)"

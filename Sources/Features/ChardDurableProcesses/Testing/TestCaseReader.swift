@@ -61,32 +61,39 @@ struct TestCaseReader {
             if let problem = targets.problem(withStub: entry.name) { log.add("stub \(problem)", line: entry.line) }
             let nodes = section.items(entry.name)
             if nodes.isEmpty { log.add("stub \(entry.name) must have at least one reply", line: entry.line) }
-            let replies = nodes.compactMap { reply($0, "stub \(entry.name)") }
+            let replies = nodes.compactMap { reply($0, title: "stub \(entry.name)") }
             if !replies.isEmpty { stubs[entry.name] = Stub(replies: replies) }
         }
         return stubs
     }
 
-    private func reply(_ node: Node, _ title: String) -> Stub.Reply? {
+    /// The key that gives a stub's reply its type.
+    private enum ReplyKind: String, CaseIterable {
+        case result, error, never
+    }
+
+    private func reply(_ node: Node, title: String) -> Stub.Reply? {
         guard case .mapping = node, let section = DefinitionSection(node, title, log) else {
             log.add("\(title) must be a map such as {result: 7} or {error: declined}", line: node.mark?.line)
             return nil
         }
         section.expect(["result", "error", "type", "in_doubt", "never", "takes"])
         var reply = Stub.Reply(takes: section.duration("takes") ?? 0)
-        let kind = section.choice(of: ["result", "error", "never"])
-        for key in ["type", "in_doubt"] where kind != "error" && section[key] != nil {
+        let kind = section.choice(of: ReplyKind.allCases.map(\.rawValue)).flatMap(ReplyKind.init) ?? .result
+        for key in ["type", "in_doubt"] where kind != .error && section[key] != nil {
             section.report("requires error", key)
         }
 
         switch kind {
-        case "error":
+        case .error:
             let type = ErrorType(ofTask: section.names("type", of: "an exception's class"))
             reply.outcome = .error(section.text("error") ?? "", type: type, inDoubt: section.flag("in_doubt"))
-        case "never":
+        case .never:
+            // This reports a reply that has both keys.
             _ = section.choice(of: ["never", "takes"])
             if section.flag("never") { reply.outcome = .never }
-        default: reply.outcome = .result(section.literal("result") ?? .null)
+        case .result:
+            reply.outcome = .result(section.literal("result") ?? .null)
         }
         return reply
     }
@@ -135,13 +142,19 @@ struct TestCaseReader {
 
         let subprocess = section.text("in")
         let owners = subprocess.map { name in targets.definitions.filter { $0.name == name } } ?? [definition]
-        if owners.isEmpty { section.report("names no subprocess whose definition is available", "in") }
-        guard !owners.isEmpty, let command = command(kind, section, owners.flatMap(\.steps)) else { return nil }
+        guard !owners.isEmpty else {
+            section.report("names no subprocess whose definition is available", "in")
+            return nil
+        }
+        guard let command = command(kind, in: section, steps: owners.flatMap(\.steps)) else { return nil }
         return ProcessTestCase.Event(time: time, command: command, subprocess: subprocess, line: section.line)
     }
 
-    private func command(_ kind: EventKind, _ section: DefinitionSection, _ steps: [StepDefinition]) -> ProcessCommand?
-    {
+    private func command(
+        _ kind: EventKind,
+        in section: DefinitionSection,
+        steps: [StepDefinition]
+    ) -> ProcessCommand? {
         guard let name = section.text(kind.rawValue) else { return nil }
         let actor = section.text("by") ?? "test"
         let value = section.literal("value") ?? .null

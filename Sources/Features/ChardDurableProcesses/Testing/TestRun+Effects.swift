@@ -9,10 +9,10 @@ extension TestRun {
     mutating func perform(_ effect: ProcessEffect, by index: Int, jobs: [Int: Job]) {
         switch effect {
         case .task(let task):
-            let reply = reply(task.job, isUndo: task.isUndo, index, target: task.task)
-            send(reply ?? defaultReply(task.isUndo ? nil : task.job, index), task.call, index)
+            let reply = takeReply(for: task.job, isUndo: task.isUndo, in: index, target: task.task)
+            send(reply ?? defaultReply(for: task.isUndo ? nil : task.job, in: index), forCall: task.call, to: index)
         case .start(let call, let name, let range, let input):
-            startSubprocess(name, range, input, call: call, job: jobs[call] ?? Job(name), by: index)
+            startSubprocess(name, version: range, input: input, call: call, job: jobs[call] ?? Job(name), by: index)
         case .cancel(let call):
             if case .real(let child) = processes[index].subprocesses[call] {
                 return send(.cancel(by: nil, reason: nil), to: child)
@@ -31,8 +31,8 @@ extension TestRun {
     /// Replies with the step's stub if it has one, and otherwise runs the subprocess's definition.
     private mutating func startSubprocess(
         _ name: String,
-        _ range: VersionRange,
-        _ input: CeleryMap,
+        version range: VersionRange,
+        input: CeleryMap,
         call: Int,
         job: Job,
         by index: Int
@@ -46,10 +46,12 @@ extension TestRun {
             return send(.failed(call: call, "\(error)"), to: index)
         }
 
-        if let reply = reply(job, isUndo: false, index, target: name) { return send(reply, call, index) }
+        if let reply = takeReply(for: job, isUndo: false, in: index, target: name) {
+            return send(reply, forCall: call, to: index)
+        }
         let path = processes[index].path + job.description
         guard let definition else {
-            if test.isDryRun { return send(defaultReply(job, index), call, index) }
+            if test.isDryRun { return send(defaultReply(for: job, in: index), forCall: call, to: index) }
             let text = "step \(path) starts \(name) \(range.text), which has no definition here"
             return problems.append(("\(text); stub the step, or add the file to definitions", nil))
         }
@@ -58,7 +60,7 @@ extension TestRun {
         let depth = processes[index].state.depth
         let child = add(Process(definition: definition, id: "\(id).\(call)", path: path + "/"))
         processes[index].subprocesses[call] = .real(child)
-        start(child, input, parent: ProcessState.Parent(process: id, call: call, depth: depth + 1))
+        start(child, input: input, parent: ProcessState.Parent(process: id, call: call, depth: depth + 1))
     }
 
     /// Compensates a subprocess. For a stubbed one, the step's `.undo` stub replies, unless it belongs to an `undo`
@@ -67,16 +69,16 @@ extension TestRun {
         switch processes[index].subprocesses[startCall] {
         case .real(let child): send(.undo(call: call), to: child)
         case .stubbed(let job) where processes[index].definition[job.step]?.undo == nil:
-            send(reply(job, isUndo: true, index, target: nil) ?? Stub.Reply(), call, index)
-        default: send(Stub.Reply(), call, index)
+            send(takeReply(for: job, isUndo: true, in: index, target: nil) ?? Stub.Reply(), forCall: call, to: index)
+        default: send(Stub.Reply(), forCall: call, to: index)
         }
     }
 
-    /// The next reply of the most specific stub, or nil if no stub matches.
-    private mutating func reply(_ job: Job, isUndo: Bool, _ index: Int, target: String?) -> Stub.Reply? {
+    /// Uses up the next reply of the most specific stub. Returns nil if no stub matches.
+    private mutating func takeReply(for job: Job, isUndo: Bool, in index: Int, target: String?) -> Stub.Reply? {
         let process = processes[index].definition.name
         if isUndo { processes[index].isUndoRepeating = false }
-        for name in Stub.names(job, isUndo: isUndo, of: process, isRoot: index == 0, target: target) {
+        for name in Stub.names(job, isUndo: isUndo, of: process, isRoot: index == Self.rootIndex, target: target) {
             guard let replies = test.stubs[name]?.replies else { continue }
             let lastReply = replies.count - 1
             let position = min(uses[name, default: 0], lastReply)
@@ -88,22 +90,24 @@ extension TestRun {
     }
 
     /// The reply without a stub. It is null, except for a step's own call in a dry run.
-    private func defaultReply(_ job: Job?, _ index: Int) -> Stub.Reply {
+    private func defaultReply(for job: Job?, in index: Int) -> Stub.Reply {
         guard test.isDryRun, let job else { return Stub.Reply() }
         return Stub.Reply(outcome: .result(DryRunResult.make(for: job, in: processes[index].definition)))
     }
 
-    private mutating func send(_ reply: Stub.Reply, _ call: Int, _ index: Int) {
+    private mutating func send(_ reply: Stub.Reply, forCall call: Int, to index: Int) {
         if let command = reply.command(for: call) { send(command, to: index, after: reply.takes) }
     }
 
     /// In a dry run, approves or signals a step that has begun.
-    mutating func completeWait(_ name: String?, _ index: Int) {
+    mutating func completeWait(of name: String?, in index: Int) {
         guard let name, let step = processes[index].definition[name] else { return }
         switch step.work {
         case .approval: send(.approve(step: name, by: "dry run", comment: nil), to: index)
         case .signal(let signal):
-            let reply = reply(Job(name), isUndo: false, index, target: nil) ?? defaultReply(Job(name), index)
+            let reply =
+                takeReply(for: Job(name), isUndo: false, in: index, target: nil)
+                ?? defaultReply(for: Job(name), in: index)
             if case .result(let value) = reply.outcome { send(.signal(signal, value), to: index) }
         default: break
         }

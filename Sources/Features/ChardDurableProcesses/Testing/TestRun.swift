@@ -27,16 +27,6 @@ struct TestRun {
         case cancelled
     }
 
-    /// A task that was sent, or a subprocess that was started.
-    struct Call {
-        /// The name of the task or the subprocess.
-        var target: String
-        /// The values that an expectation can compare.
-        var fields: CeleryMap
-        /// The call as the timeline shows it.
-        var text: String
-    }
-
     /// One event in the timeline.
     struct TimelineEntry: Sendable {
         /// Milliseconds after the start.
@@ -44,6 +34,9 @@ struct TestRun {
         var step: String
         var text: String
     }
+
+    /// The index of the process under test in `processes`.
+    static let rootIndex = 0
 
     let test: ProcessTestCase
     var processes: [Process]
@@ -63,24 +56,27 @@ struct TestRun {
     init(_ test: ProcessTestCase) {
         self.test = test
         now = test.start
-        indexesByID = [test.id: 0]
+        indexesByID = [test.id: Self.rootIndex]
         processes = [Process(definition: test.definition, id: test.id)]
     }
 
     /// The process under test.
-    var root: Process { processes[0] }
+    var root: Process { processes[Self.rootIndex] }
 
     /// Milliseconds until the process ended, or until nothing more could happen.
-    var elapsed: Int { (root.state.status.isOver ? ended ?? now : now) - test.start }
+    var elapsed: Int {
+        if root.state.status.isOver, let ended { return ended - test.start }
+        return now - test.start
+    }
 
     /// Runs until nothing more can happen, or until there have been more than `limit` transitions or calls.
     mutating func finish(limit: Int) {
         for event in test.events { agenda.add(Agenda.Entry(time: now + event.time, action: .event(event))) }
-        start(0, test.input, parent: nil)
+        start(Self.rootIndex, input: test.input, parent: nil)
 
         var transitions = 0
         while let entry = agenda.next() {
-            guard isCurrent(entry) else { continue }
+            guard claim(entry) else { continue }
             transitions += 1
             // Fan-outs that start each other add processes much faster than transitions.
             guard transitions <= limit, calls.count <= limit else {
@@ -97,9 +93,9 @@ struct TestRun {
     private mutating func run(_ action: Agenda.Action) {
         switch action {
         case .start(let index, let input, let parent):
-            var machine = machine(index)
+            var machine = machine(at: index)
             machine.start(input, parent: parent)
-            commit(machine, index)
+            commit(machine, at: index)
         // The engine also drops rejected requests between processes, such as cancelling one that has just ended.
         case .command(let command, let index): try? apply(command, to: index)
         case .timer(let index): try? apply(.fireTimers, to: index)
@@ -107,9 +103,9 @@ struct TestRun {
         }
     }
 
-    /// Whether an entry still applies. A timer may have been replaced, and a stubbed subprocess may have been
-    /// cancelled.
-    private mutating func isCurrent(_ entry: Agenda.Entry) -> Bool {
+    /// Takes an entry for running, and returns whether it still applies. A timer may have been replaced, and a stubbed
+    /// subprocess may have been cancelled.
+    private mutating func claim(_ entry: Agenda.Entry) -> Bool {
         switch entry.action {
         case .timer(let index): takeTimer(index, at: entry.time)
         case .command(.succeeded(let call, _), let index):
@@ -118,7 +114,7 @@ struct TestRun {
         }
     }
 
-    /// Whether the timer is current and can change anything.
+    /// Clears the process's timer if it is the one at `time`, and returns whether firing it can change anything.
     private mutating func takeTimer(_ index: Int, at time: Int) -> Bool {
         guard processes[index].timer == time else { return false }
         processes[index].timer = nil
@@ -131,7 +127,7 @@ struct TestRun {
     /// Applies an event of the test case to the process that it names.
     private mutating func deliver(_ event: ProcessTestCase.Event) {
         let title = "the event at \(ProcessText.duration(event.time))"
-        var index = 0
+        var index = Self.rootIndex
         if let name = event.subprocess {
             let running = processes.dropFirst().firstIndex { $0.definition.name == name && !$0.state.status.isOver }
             guard let running else {
@@ -155,26 +151,26 @@ struct TestRun {
         return processes.count - 1
     }
 
-    mutating func start(_ index: Int, _ input: CeleryMap, parent: ProcessState.Parent?) {
+    mutating func start(_ index: Int, input: CeleryMap, parent: ProcessState.Parent?) {
         agenda.add(Agenda.Entry(time: now, action: .start(index, input, parent: parent)))
     }
 
     private mutating func apply(_ command: ProcessCommand, to index: Int) throws(ProcessRefusal) {
-        var machine = machine(index)
+        var machine = machine(at: index)
         try machine.handle(command)
-        commit(machine, index)
+        commit(machine, at: index)
     }
 
-    private func machine(_ index: Int) -> ProcessMachine {
+    private func machine(at index: Int) -> ProcessMachine {
         let process = processes[index]
         return ProcessMachine(process.definition, process.state, id: process.id, project: test.project, now: now)
     }
 
     /// Stores the result of a transition and carries out its effects, as the engine would.
-    private mutating func commit(_ machine: ProcessMachine, _ index: Int) {
+    private mutating func commit(_ machine: ProcessMachine, at index: Int) {
         processes[index].state = machine.state
-        if index == 0, machine.hasEnded { ended = now }
-        record(machine, index)
+        if index == Self.rootIndex, machine.hasEnded { ended = now }
+        record(machine, at: index)
 
         let due = machine.state.due.map { max($0, now) }
         if let due, due != processes[index].timer { agenda.add(Agenda.Entry(time: due, action: .timer(index))) }
@@ -189,14 +185,14 @@ struct TestRun {
         for event in begun { jobs[event.call ?? 0] = event.job }
         for effect in machine.effects { perform(effect, by: index, jobs: jobs) }
         guard test.isDryRun else { return }
-        for event in begun { completeWait(event.step, index) }
+        for event in begun { completeWait(of: event.step, in: index) }
     }
 
     /// Adds a transition's calls to `calls`, and its events to the timeline.
-    private mutating func record(_ machine: ProcessMachine, _ index: Int) {
+    private mutating func record(_ machine: ProcessMachine, at index: Int) {
         var callTexts: [Int: String] = [:]
         for effect in machine.effects {
-            guard let (number, call) = Call.of(effect, at: now - test.start) else { continue }
+            guard let (number, call) = Call.made(by: effect, at: now - test.start) else { continue }
             callTexts[number] = call.text
             calls.append(call)
         }
@@ -238,8 +234,8 @@ extension TestRun.Process {
         definition.steps.compactMap { step -> String? in
             let name = path + step.name
             let stepState = state.steps[step.name] ?? StepState()
-            let formers = state.formers.values.filter { $0.job.step == step.name }.map(\.state)
-            let undoing = (formers + stepState.items).first { $0.status == .undoing || $0.status == .undoResting }
+            let formerJobs = state.formerJobs.values.filter { $0.job.step == step.name }.map(\.state)
+            let undoing = (formerJobs + stepState.items).first(where: \.isBeingCompensated)
             switch (undoing ?? stepState.job).status {
             case .running: return ProcessText.awaited(by: step).map { "step \(name) is waiting for \($0)" }
             case .undoing: return "step \(name) is waiting for its compensation to report"
@@ -247,30 +243,5 @@ extension TestRun.Process {
             default: return nil
             }
         }
-    }
-}
-
-extension TestRun.Call {
-    /// The call that an effect makes, and its number. Returns nil for an effect that calls nothing.
-    fileprivate static func of(_ effect: ProcessEffect, at time: Int) -> (number: Int, call: Self)? {
-        let at = CeleryValue.string(ProcessText.duration(time))
-        switch effect {
-        case .task(let task):
-            let fields: CeleryMap = [
-                "args": .array(task.args),
-                "kwargs": .map(task.kwargs),
-                "queue": task.queue.map(CeleryValue.string) ?? .null,
-                "at": at,
-            ]
-            return (task.call, Self(task.task, fields, task.args, task.kwargs))
-        case .start(let call, let name, _, let input):
-            return (call, Self(name, ["input": .map(input), "at": at], [], input))
-        default: return nil
-        }
-    }
-
-    private init(_ target: String, _ fields: CeleryMap, _ args: [CeleryValue], _ kwargs: CeleryMap) {
-        let arguments = args.map(ProcessText.json) + kwargs.map { "\($0.key)=\(ProcessText.json($0.value))" }
-        self.init(target: target, fields: fields, text: "\(target)(\(arguments.joined(separator: ", ")))")
     }
 }

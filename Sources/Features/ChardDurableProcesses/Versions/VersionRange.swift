@@ -9,13 +9,15 @@ package struct VersionRange: Sendable, Hashable {
 
     package static let any = VersionRange(text: "*")
 
+    private static let maxTextBytes = 100
+
     private init(text: String) { self.text = text }
 
     /// Parses a range. Returns nil if it is invalid or contains no version.
     package init?(_ text: String) {
         self.init(text: text)
         let words = text.split(whereSeparator: \.isWhitespace)
-        guard !words.isEmpty, text.utf8.count <= 100 else { return nil }
+        guard !words.isEmpty, text.utf8.count <= Self.maxTextBytes else { return nil }
         for word in words {
             guard let (low, high) = Self.bounds(word) else { return nil }
             if let low { lowerBound = max(lowerBound, low) }
@@ -40,7 +42,7 @@ package struct VersionRange: Sendable, Hashable {
         switch (sign, given) {
         case ("", 0): return (nil, nil)
         case (_, 0): return nil
-        case ("^", _): return (version, after(version, parts: caretParts(version, given)))
+        case ("^", _): return (version, after(version, parts: caretParts(of: version, given: given)))
         case ("~", _): return (version, after(version, parts: min(given, 2)))
         case ("", _), ("=", _): return (version, after(version, parts: given))
         case (">=", _): return (version, nil)
@@ -52,7 +54,7 @@ package struct VersionRange: Sendable, Hashable {
     }
 
     /// How many leading parts `^` keeps fixed: those up to the first that is not zero.
-    private static func caretParts(_ version: SemanticVersion, _ given: Int) -> Int {
+    private static func caretParts(of version: SemanticVersion, given: Int) -> Int {
         if version.major > 0 || given == 1 { return 1 }
         return version.minor > 0 || given == 2 ? 2 : 3
     }

@@ -22,6 +22,7 @@ extension ProcessEngine {
         isExclusive: Bool = false
     ) async throws -> Int {
         try await prepare(createsTables: false)
+        let pausePerWorkTime = 1 / share - 1
         var cursor = HistoryCursor()
         var count = 0
         while true {
@@ -36,12 +37,14 @@ extension ProcessEngine {
             for start in stride(from: 0, to: selected.count, by: Self.batchSize) {
                 let families = try await families(of: Array(selected[start...].prefix(Self.batchSize)))
                 if isDryRun {
-                    count += families.values.reduce(0) { $0 + $1.count }
+                    count += families.values.joined().count
                 } else {
                     guard let cleared = try await remove(families, isExclusive: isExclusive) else { return count }
                     count += cleared
                 }
-                try await Task.sleep(for: (ContinuousClock.now - began) * (1 / share - 1))
+
+                let workTime = ContinuousClock.now - began
+                try await Task.sleep(for: workTime * pausePerWorkTime)
                 began = .now
             }
         }
@@ -77,40 +80,52 @@ extension ProcessEngine {
         try await pool.transaction { connection in
             if isExclusive, try await !connection.query(Self.tryLock)[0].bool(0) { return nil }
 
-            // A concurrent retry or command may be reopening one of them.
-            let locked = try await connection.query(
-                """
-                SELECT id::text FROM chard.processes WHERE id = ANY ($1::uuid[]) AND ended IS NOT NULL
-                ORDER BY id FOR UPDATE SKIP LOCKED
-                """,
-                [ArrayText.of(families.values.joined())]
-            )
-            let lockedIDs = Set(try locked.map { try $0.text(0) })
-            let ids = families.values.filter { $0.allSatisfy(lockedIDs.contains) }.flatMap(\.self)
-            guard !ids.isEmpty else { return 0 }
-
-            let parameters = [ArrayText.of(ids)]
-            let results = try await connection.pipeline([
-                PostgresStatement(InputChanges.deleteEntries, parameters),
-                PostgresStatement("DELETE FROM chard.process_events WHERE process = ANY ($1::uuid[])", parameters),
-                PostgresStatement(
-                    "DELETE FROM chard.process_artifact_uses WHERE process = ANY ($1::uuid[]) RETURNING artifact",
-                    parameters
-                ),
-                PostgresStatement("DELETE FROM chard.process_requests WHERE process = ANY ($1::uuid[])", parameters),
-                PostgresStatement("DELETE FROM chard.processes WHERE id = ANY ($1::uuid[])", parameters),
-            ])
-            let artifacts = Set(try results[2].map { try $0.text(0) })
-            if !artifacts.isEmpty { try await Self.removeUnused(artifacts, connection) }
+            let ids = try await Self.lock(families, on: connection)
+            if !ids.isEmpty { try await Self.delete(ids, on: connection) }
             return ids.count
         }
+    }
+
+    /// Locks the rows of the families, and returns the keys of the processes whose whole family is locked.
+    private static func lock(
+        _ families: [String: [String]],
+        on connection: PostgresConnection
+    ) async throws -> [String] {
+        // A concurrent retry or command may be reopening one of them.
+        let locked = try await connection.query(
+            """
+            SELECT id::text FROM chard.processes WHERE id = ANY ($1::uuid[]) AND ended IS NOT NULL
+            ORDER BY id FOR UPDATE SKIP LOCKED
+            """,
+            [ArrayText.of(families.values.joined())]
+        )
+        let lockedIDs = Set(try locked.map { try $0.text(0) })
+        return families.values.filter { $0.allSatisfy(lockedIDs.contains) }.flatMap(\.self)
+    }
+
+    /// Deletes the rows of these processes from all tables.
+    private static func delete(_ ids: [String], on connection: PostgresConnection) async throws {
+        let parameters = [ArrayText.of(ids)]
+        let results = try await connection.pipeline([
+            PostgresStatement(InputChanges.deleteEntries, parameters),
+            PostgresStatement("DELETE FROM chard.process_events WHERE process = ANY ($1::uuid[])", parameters),
+            PostgresStatement(
+                "DELETE FROM chard.process_artifact_uses WHERE process = ANY ($1::uuid[]) RETURNING artifact",
+                parameters
+            ),
+            PostgresStatement("DELETE FROM chard.process_requests WHERE process = ANY ($1::uuid[])", parameters),
+            PostgresStatement("DELETE FROM chard.processes WHERE id = ANY ($1::uuid[])", parameters),
+        ])
+        let deletedUses = results[2]
+        let artifacts = Set(try deletedUses.map { try $0.text(0) })
+        if !artifacts.isEmpty { try await removeUnused(artifacts, on: connection) }
     }
 
     /// Deletes those of the artifacts that no process uses any more.
     ///
     /// Their rows are locked first. New users of an artifact then wait for the lock, and the deletion sees all earlier
     /// ones.
-    private static func removeUnused(_ artifacts: Set<String>, _ connection: PostgresConnection) async throws {
+    private static func removeUnused(_ artifacts: Set<String>, on connection: PostgresConnection) async throws {
         let parameters = [ArrayText.of(artifacts)]
         let lockRows = "SELECT id FROM chard.process_artifacts WHERE id = ANY ($1::text[]) ORDER BY id FOR UPDATE"
         _ = try await connection.query(lockRows, parameters)

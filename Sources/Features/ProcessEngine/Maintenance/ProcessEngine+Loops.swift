@@ -13,6 +13,11 @@ extension ProcessEngine {
     private static let pageSize = 500
     /// The fraction of the time that automatic deletion spends working.
     private static let clearingShare = 0.2
+    /// Every how many rounds the recovery loop reviews the stored requests, and forgets what is unused.
+    private static let roundsPerReview = 5
+    private static let roundsPerCleanup = 30
+    /// The pause between two pages of processes whose inputs are indexed.
+    private static let indexingPause = Duration.milliseconds(50)
 
     var loops: [BackgroundLoop] {
         var loops = [timerLoop, admissionLoop, recoveryLoop, pruningLoop]
@@ -39,8 +44,8 @@ extension ProcessEngine {
     private var recoveryLoop: BackgroundLoop {
         loop("recovering the messages of durable processes", every: .seconds(1)) { [self] round in
             try await takeOverFromDead()
-            if round.isMultiple(of: 5) { try await reviewStoredRequests() }
-            if round.isMultiple(of: 30) { try await forgetUnused() }
+            if round.isMultiple(of: Self.roundsPerReview) { try await reviewStoredRequests() }
+            if round.isMultiple(of: Self.roundsPerCleanup) { try await forgetUnused() }
             return nil
         }
     }
@@ -49,15 +54,20 @@ extension ProcessEngine {
     private var pruningLoop: BackgroundLoop {
         let nextClearing = Mutex(ContinuousClock.now)
         return loop("pruning the history of durable processes", every: .seconds(5)) { [self] _ in
-            let isBusy = try await indexEarlier()
+            let hasMoreToIndex = try await indexEarlier()
             if let age = settings.keep, nextClearing.withLock({ $0 <= .now }) {
                 let count = try await clear(HistoryFilter(olderThan: age), share: Self.clearingShare, isExclusive: true)
                 if count > 0 { celery.logger.info("processes: deleted \(count) old processes from the history") }
-                let interval = min(max(age / 100, .seconds(1)), .seconds(600))
+                let interval = Self.clearingInterval(keeping: age)
                 nextClearing.withLock { $0 = .now + interval }
             }
-            return isBusy ? .milliseconds(50) : nil
+            return hasMoreToIndex ? Self.indexingPause : nil
         }
+    }
+
+    /// The time between two deletions: a hundredth of the time that processes are kept, from a second to ten minutes.
+    private static func clearingInterval(keeping age: Duration) -> Duration {
+        min(max(age / 100, .seconds(1)), .seconds(600))
     }
 
     private var pollingLoop: BackgroundLoop {
@@ -104,7 +114,7 @@ extension ProcessEngine {
             """
             WITH due AS (
               UPDATE chard.processes SET wake_at = now() + interval '10 s' WHERE id = ANY (ARRAY(
-                SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at LIMIT 500 FOR UPDATE SKIP LOCKED
+                SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at LIMIT \(Self.pageSize) FOR UPDATE SKIP LOCKED
               )) RETURNING id
             ) SELECT id::text FROM due UNION ALL (\(StoredRequest.overlooked(within: "3 s")))
             UNION ALL (SELECT NULL FROM chard.process_messages WHERE driver = \(ProcessDriver.anyWorker) LIMIT 1)
@@ -117,6 +127,8 @@ extension ProcessEngine {
         // A row without a key means that clients have left messages.
         let hasMoreMessages = keys.count < rows.count ? try await takeOverFromClients() : false
         guard keys.count >= Self.pageSize else { return hasMoreMessages ? .zero : nil }
+
+        // The next page is read only after this one is applied, so that requests do not pile up.
         _ = try? await requests.last?.wait()
         return .zero
     }
@@ -131,7 +143,7 @@ extension ProcessEngine {
                 """
                 DELETE FROM chard.process_requests WHERE (process, task) IN (
                   SELECT process, task FROM chard.process_requests WHERE received < now() - interval '\(StoredRequest.lifetime)'
-                  ORDER BY received LIMIT 500 FOR UPDATE SKIP LOCKED
+                  ORDER BY received LIMIT \(Self.pageSize) FOR UPDATE SKIP LOCKED
                 ) RETURNING label, task, request::text
                 """
             )

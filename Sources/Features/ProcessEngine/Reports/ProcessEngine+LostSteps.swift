@@ -13,7 +13,12 @@ extension ProcessEngine {
     /// The maximum number of processes in one search.
     private static let searchSize = 1000
 
-    /// The time between two searches.
+    /// Whether a subprocess that has a row is still running.
+    private enum SubprocessStatus {
+        case running, ended
+    }
+
+    /// The time between two searches: a quarter of a lease, but from 1 to 15 seconds.
     var searchInterval: Duration { min(max(celery.configuration.worker.leaseDuration / 4, .seconds(1)), .seconds(15)) }
 
     /// The milliseconds for which a step must be missing. The leased task of a dead worker is back in its queue well
@@ -45,11 +50,12 @@ extension ProcessEngine {
             try await celery.takeTurn(inSearch: name, every: searchInterval) { stored in
                 let previous = stored.flatMap { try? CeleryDecoder().decode(MissingSteps.self, json: $0) }
                 var record = previous ?? MissingSteps(since: now)
-                try await search(Set(keys).union(record.entries.values.map(\.process)), &record, now: now)
+                let processes = Set(keys).union(record.entries.values.map(\.process))
+                try await search(processes, updating: &record, now: now)
                 hasSearchFailed.store(false, ordering: .relaxed)
                 return try CeleryEncoder().json(record)
             }
-        } catch  where !(error is PostgresError) {
+        } catch let error where !(error is PostgresError) {
             // This does not affect the worker's health, because a worker needs no permission to send remote control
             // commands.
             if !Task.isCancelled, !hasSearchFailed.exchange(true, ordering: .relaxed) {
@@ -59,61 +65,72 @@ extension ProcessEngine {
     }
 
     /// Looks for the awaited steps of these processes, updates the record, and reports the steps that are lost.
-    private func search(_ processes: Set<String>, _ record: inout MissingSteps, now: Int) async throws {
+    private func search(_ processes: Set<String>, updating record: inout MissingSteps, now: Int) async throws {
         let steps = try await awaitedSteps(of: processes, before: now - searchInterval.milliseconds)
         let ids = Set(steps.map(\.id))
         record.entries = record.entries.filter { ids.contains($0.key) }
 
-        let isRunning = try await subprocesses(of: steps)
+        let subprocesses = try await subprocesses(of: steps)
         // A step whose subprocess is running is not lost. The subprocess's own steps are searched instead.
-        var delegated: Set<String> = []
+        var candidates: [StepFinder.Step] = []
         for step in steps {
-            guard let subprocess = Self.subprocess(of: step), isRunning[subprocess] == true else { continue }
-            delegated.insert(step.id)
-            record.entries[step.id] = nil
+            if let key = step.subprocess, subprocesses[key] == .running {
+                record.entries[step.id] = nil
+            } else {
+                candidates.append(step)
+            }
         }
 
         // Neither is a step whose message, or whose subprocess's report, has yet to be sent.
-        guard delegated.count < steps.count, let unsent = try await processesWithUnsentMessages() else { return }
-        let sent = steps.filter { step in
-            guard !delegated.contains(step.id), !unsent.contains(step.process) else { return false }
-            guard let subprocess = Self.subprocess(of: step) else { return true }
-            return !unsent.contains(subprocess)
+        guard !candidates.isEmpty, let unsent = try await processesWithUnsentMessages() else { return }
+        let sent = candidates.filter { step in
+            if let key = step.subprocess, unsent.contains(key) { return false }
+            return !unsent.contains(step.process)
         }
 
+        let lost = try await findLost(among: sent, updating: &record, now: now)
+        await reportLoss(of: lost, subprocesses: Set(subprocesses.keys))
+    }
+
+    /// Searches for the steps, records the findings, and returns the steps that have been missing for long enough.
+    private func findLost(
+        among steps: [StepFinder.Step],
+        updating record: inout MissingSteps,
+        now: Int
+    ) async throws -> [StepFinder.Step] {
         var finder = try await StepFinder(celery)
-        record.noteCeleryWorkers(on: finder.celeryQueues, now: now)
-        let findings = try await finder.search(sent, record)
+        record.noteCeleryWorkers(on: finder.workers.celeryQueues, now: now)
+        let findings = try await finder.search(steps, record: record)
         var lost: [StepFinder.Step] = []
-        for step in sent {
+        for step in steps {
             let finding = findings[step.id] ?? .unknown
             if record.update(step.id, of: step.process, with: finding, grace: searchGrace, now: now) {
                 lost.append(step)
             }
         }
-        await reportLoss(of: lost, subprocesses: Set(isRunning.keys))
+        return lost
     }
 
     /// Fails the lost steps, which leaves them in doubt.
     ///
     /// - Parameter subprocesses: The keys of the subprocesses that exist.
     private func reportLoss(of steps: [StepFinder.Step], subprocesses: Set<String>) async {
-        let text = "its task was lost: it is in no queue and on no worker, and has no result"
         await withDiscardingTaskGroup { group in
             for step in steps {
                 celery.logger.warning("processes: task \(step.id) of process \(step.process) was lost")
-                group.addTask {
-                    // A subprocess that never started has had no effect, and could not reply to a compensation.
-                    if case .subprocess(let start) = step.awaited.target,
-                        !subprocesses.contains(ProcessID.of(call: start, by: step.process))
-                    {
-                        try? await self.report(.failed(call: start, text, type: ErrorType.lost), to: step.process)
-                    }
-                    let loss = ProcessCommand.failed(call: step.awaited.call, text, type: ErrorType.lost, inDoubt: true)
-                    try? await self.report(loss, to: step.process)
-                }
+                group.addTask { await self.reportLoss(of: step, subprocesses: subprocesses) }
             }
         }
+    }
+
+    private func reportLoss(of step: StepFinder.Step, subprocesses: Set<String>) async {
+        let text = "its task was lost: it is in no queue and on no worker, and has no result"
+        // A subprocess that never started has had no effect, and could not reply to a compensation.
+        if case .subprocess(let start) = step.awaited.target, let key = step.subprocess, !subprocesses.contains(key) {
+            try? await report(.failed(call: start, text, type: ErrorType.lost), to: step.process)
+        }
+        let loss = ProcessCommand.failed(call: step.awaited.call, text, type: ErrorType.lost, inDoubt: true)
+        try? await report(loss, to: step.process)
     }
 
     /// The calls that these processes wait for, of jobs that began before `time`.
@@ -135,19 +152,16 @@ extension ProcessEngine {
         return steps
     }
 
-    /// The key of the subprocess that a step waits for, or nil if it waits for a task.
-    private static func subprocess(of step: StepFinder.Step) -> String? {
-        guard case .subprocess(let call) = step.awaited.target else { return nil }
-        return ProcessID.of(call: call, by: step.process)
-    }
-
-    /// Whether each subprocess that exists is still running, by its key.
-    private func subprocesses(of steps: [StepFinder.Step]) async throws -> [String: Bool] {
-        let keys = steps.compactMap(Self.subprocess)
+    /// The status of each subprocess that exists, by its key.
+    private func subprocesses(of steps: [StepFinder.Step]) async throws -> [String: SubprocessStatus] {
+        let keys = steps.compactMap(\.subprocess)
         guard !keys.isEmpty else { return [:] }
         let sql = "SELECT id::text, ended IS NULL FROM chard.processes WHERE id = ANY ($1::uuid[])"
-        let rows = try await pool.query(sql, [ArrayText.of(keys)])
-        return Dictionary(try rows.map { (try $0.text(0), try $0.bool(1)) }) { _, last in last }
+        var statuses: [String: SubprocessStatus] = [:]
+        for row in try await pool.query(sql, [ArrayText.of(keys)]) {
+            statuses[try row.text(0)] = try row.bool(1) ? .running : .ended
+        }
+        return statuses
     }
 
     /// The keys of the processes that have unsent messages, or nil if there are too many messages to read.

@@ -18,7 +18,21 @@ extension ProcessEngine {
     private static let clockSkew: Int64 = 60_000
     /// A poll takes time in proportion to the number of jobs, so processes with more jobs are polled less often.
     private static let largeProcessSize = 100
+    /// The pause after a full round, as a multiple of the round's duration, and its limit.
+    private static let pauseFactor = 9
+    private static let maxPause = Duration.seconds(5)
 
+    /// A deviation from the usual time of a process's next poll.
+    private enum PollChange {
+        case postpone(milliseconds: Int)
+        /// The polling ends, unless the process has changed since it was read.
+        case stop
+
+        /// What is added to `poll_at`. Adding NULL clears that column.
+        var delay: Int? { if case .postpone(let milliseconds) = self { milliseconds } else { nil } }
+    }
+
+    /// A call whose stored result is polled.
     private struct OpenCall {
         let process: String
         let call: Int
@@ -48,7 +62,7 @@ extension ProcessEngine {
         let processes = try await load(try rows.map { try $0.text(0) })
 
         var calls: [String: OpenCall] = [:]
-        var delays: [(process: StoredProcess, delay: Int?)] = []
+        var changes: [(process: StoredProcess, change: PollChange)] = []
         for process in processes {
             let state = process.state
             let hasStoppedWaiting = state.status.isOver && now - process.progress.time > Self.lateResultTimeout
@@ -58,16 +72,16 @@ extension ProcessEngine {
                     OpenCall(process: process.key, call: call, isLate: isLate, started: state.started)
             }
             if open.isEmpty {
-                delays.append((process, nil))
+                changes.append((process, .stop))
             } else if state.size > Self.largeProcessSize {
-                delays.append((process, state.size))
+                changes.append((process, .postpone(milliseconds: state.size)))
             }
         }
-        try await postpone(delays)
+        try await reschedulePolls(changes)
         try await reportEnded(calls)
 
         guard rows.count == Self.pollSize else { return nil }
-        return min((ContinuousClock.now - began) * 9, .seconds(5))
+        return min((ContinuousClock.now - began) * Self.pauseFactor, Self.maxPause)
     }
 
     /// Reports the calls that have a final state in the result backend. `calls` is keyed by task ID.
@@ -77,7 +91,7 @@ extension ProcessEngine {
             let ends = try await celery.finalStates(of: Array(ids[start...].prefix(Self.pollSize)))
             await withDiscardingTaskGroup { group in
                 for (id, end) in ends {
-                    guard let call = calls[id], let report = Self.report(end, of: call) else { continue }
+                    guard let call = calls[id], let report = Self.command(for: end, of: call) else { continue }
                     group.addTask { try? await self.report(report, to: call.process) }
                 }
             }
@@ -85,7 +99,7 @@ extension ProcessEngine {
     }
 
     /// The report for a call's stored final state, or nil if that state does not count.
-    private static func report(_ end: StoredFinalState, of open: OpenCall) -> ProcessCommand? {
+    private static func command(for end: StoredFinalState, of open: OpenCall) -> ProcessCommand? {
         switch end {
         case .unreadable(let reason): return .unexplained(call: open.call, "its result could not be read: \(reason)")
         case .readable(let meta):
@@ -115,12 +129,10 @@ extension ProcessEngine {
         }
     }
 
-    /// Delays the next poll of each process by some milliseconds. A delay of nil ends the polling, unless the process
-    /// has changed since it was read.
-    private func postpone(_ delays: [(process: StoredProcess, delay: Int?)]) async throws {
-        guard !delays.isEmpty else { return }
+    private func reschedulePolls(_ changes: [(process: StoredProcess, change: PollChange)]) async throws {
+        guard !changes.isEmpty else { return }
         var milliseconds = ArrayText()
-        for (_, delay) in delays { milliseconds.append(delay) }
+        for (_, change) in changes { milliseconds.append(change.delay) }
         _ = try await pool.query(
             """
             UPDATE chard.processes p SET poll_at = p.poll_at + l.delay * interval '1 ms' FROM (
@@ -130,8 +142,8 @@ extension ProcessEngine {
             ) l WHERE p.id = l.id
             """,
             [
-                ArrayText.of(delays.map(\.process.key)),
-                ArrayText.of(delays.map(\.process.progress.events)),
+                ArrayText.of(changes.map(\.process.key)),
+                ArrayText.of(changes.map(\.process.progress.events)),
                 milliseconds.value,
             ]
         )

@@ -12,6 +12,13 @@ final class ProcessSender: Sendable {
     typealias RejectionHandler = @Sendable (ProcessMessage, _ error: String) async throws -> Void
     /// The end of a process, and the task ID to store it under.
     private typealias FinalState = (id: String, result: Result<CeleryValue, ExceptionRecord>)
+    /// The error of each message that was not delivered, by its index in the batch.
+    private typealias Failures = [Int: Celery.Undelivered]
+
+    private static let deletionRetryDelay = Duration.milliseconds(500)
+    /// How often, and how many times, `close` checks whether the deliveries in progress have ended.
+    private static let closeCheckInterval = Duration.milliseconds(5)
+    private static let maxCloseChecks = 1000
 
     private struct State {
         /// The number of batches in flight.
@@ -20,6 +27,24 @@ final class ProcessSender: Sendable {
         var sent: [Int] = []
         var isDeleting = false
         var isClosed = false
+
+        var isBusy: Bool { inFlight > 0 || isDeleting }
+
+        /// Adds rows to delete, and returns whether the caller must start the task that deletes them.
+        mutating func addSent(_ ids: [Int]) -> Bool {
+            let wasDeleting = isDeleting
+            sent += ids
+            isDeleting = true
+            return !wasDeleting
+        }
+
+        /// Takes the rows to delete. If there are none, the task that deletes them must end.
+        mutating func takeSent() -> [Int] {
+            let ids = sent
+            sent = []
+            isDeleting = !ids.isEmpty
+            return ids
+        }
     }
 
     private let celery: Celery
@@ -67,18 +92,7 @@ final class ProcessSender: Sendable {
             scheduleDeletion(delivered.map { items[$0].id })
             guard !failures.isEmpty else { return }
 
-            var remaining: [Item] = []
-            for (index, error) in failures.sorted(by: { $0.key < $1.key }) {
-                if error.isFinal, await reportFailure(items[index], error) { continue }
-                remaining.append(items[index])
-            }
-            if let error = failures.values.first(where: { !$0.isFinal }) {
-                celery.logger.warning(
-                    "processes: \(failures.count.counted("message")) could not be sent: \(error); retrying"
-                )
-            }
-
-            items = remaining
+            items = await handle(failures, of: items)
             mayRepeat = true
             if state.withLock(\.isClosed) { return }
             if !items.isEmpty { try? await Task.sleep(for: backoff.pause) }
@@ -86,10 +100,24 @@ final class ProcessSender: Sendable {
         }
     }
 
-    /// Tries once to deliver messages that all have the same route.
+    /// Reports the messages that can never be sent, and logs the other failures.
     ///
-    /// - Returns: The error of each message that was not delivered, by its index.
-    private func attempt(_ items: [Item], mayRepeat: Bool) async -> [Int: Celery.Undelivered] {
+    /// - Returns: The messages to try again.
+    private func handle(_ failures: Failures, of items: [Item]) async -> [Item] {
+        var remaining: [Item] = []
+        for (index, error) in failures.sorted(by: { $0.key < $1.key }) {
+            if error.isFinal, await reject(items[index], because: error) { continue }
+            remaining.append(items[index])
+        }
+        if let error = failures.values.first(where: { !$0.isFinal }) {
+            let messages = failures.count.counted("message")
+            celery.logger.warning("processes: \(messages) could not be sent: \(error); retrying")
+        }
+        return remaining
+    }
+
+    /// Tries once to deliver messages that all have the same route.
+    private func attempt(_ items: [Item], mayRepeat: Bool) async -> Failures {
         var signatures: [Signature] = []
         var ends: [FinalState] = []
         var revoked: [String] = []
@@ -112,7 +140,7 @@ final class ProcessSender: Sendable {
         }
     }
 
-    private func store(_ ends: [FinalState]) async -> [Int: Celery.Undelivered] {
+    private func store(_ ends: [FinalState]) async -> Failures {
         await withTaskGroup(of: (Int, Celery.Undelivered?).self) { [celery] group in
             for (index, end) in ends.enumerated() {
                 group.addTask {
@@ -125,7 +153,7 @@ final class ProcessSender: Sendable {
                 }
             }
 
-            var failures: [Int: Celery.Undelivered] = [:]
+            var failures: Failures = [:]
             for await (index, failure) in group {
                 failures[index] = failure
             }
@@ -136,7 +164,7 @@ final class ProcessSender: Sendable {
     /// Reports a message that can never be sent to its process, and deletes it.
     ///
     /// - Returns: Whether the process has been notified.
-    private func reportFailure(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
+    private func reject(_ item: Item, because error: Celery.Undelivered) async -> Bool {
         celery.logger.error("processes: a message of process \(item.message.process) cannot be sent: \(error)")
         do {
             try await onRejection?(item.message, error.description)
@@ -151,22 +179,14 @@ final class ProcessSender: Sendable {
 
     private func scheduleDeletion(_ ids: [Int]) {
         guard !ids.isEmpty else { return }
-        let mustStart = state.withLock { state in
-            state.sent += ids
-            defer { state.isDeleting = true }
-            return !state.isDeleting
-        }
+        let mustStart = state.withLock { $0.addSent(ids) }
         if mustStart { Task { await deleteSent() } }
     }
 
     /// Deletes the rows of delivered messages, until none is left.
     private func deleteSent() async {
         while true {
-            let ids = state.withLock { state in
-                defer { state.sent = [] }
-                state.isDeleting = !state.sent.isEmpty
-                return state.sent
-            }
+            let ids = state.withLock { $0.takeSent() }
             guard !ids.isEmpty else { return }
             do {
                 _ = try await pool.query(
@@ -175,7 +195,7 @@ final class ProcessSender: Sendable {
                 )
             } catch {
                 state.withLock { $0.sent += ids }
-                try? await Task.sleep(for: .milliseconds(500))
+                try? await Task.sleep(for: Self.deletionRetryDelay)
                 if state.withLock(\.isClosed) { return }
             }
         }
@@ -183,8 +203,8 @@ final class ProcessSender: Sendable {
 
     /// Waits up to five seconds for deliveries in progress.
     func close() async {
-        for _ in 0..<1000 where state.withLock({ $0.inFlight > 0 || $0.isDeleting }) {
-            try? await Task.sleep(for: .milliseconds(5))
+        for _ in 0..<Self.maxCloseChecks where state.withLock(\.isBusy) {
+            try? await Task.sleep(for: Self.closeCheckInterval)
         }
         state.withLock { $0.isClosed = true }
         await pool.close()

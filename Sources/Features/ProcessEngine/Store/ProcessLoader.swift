@@ -7,8 +7,28 @@ typealias StateCache = RecentCache<StoredProcess.Progress>
 
 /// Loads the current states of processes: from the cache or the snapshot, plus the events since.
 struct ProcessLoader {
-    /// The rows of events that a process's loaded state lacks. A cached state also reads its own last row, to check it.
-    private typealias Gap = (key: String, first: Int, last: Int)
+    /// The rows of events that a process's loaded state lacks.
+    private struct Gap {
+        let key: String
+        let first: Int
+        let last: Int
+    }
+
+    /// What the row of a process says about its history.
+    private struct History {
+        /// The number of the last row of events.
+        let lastRow: Int
+        /// When the process last changed, in milliseconds since 1970.
+        let changed: Int
+        /// The number of the last row that the snapshot includes.
+        let snapshotRow: Int
+
+        init(_ row: PostgresRow) throws {
+            lastRow = try row.int(7)
+            changed = try row.int(8)
+            snapshotRow = try row.int(9)
+        }
+    }
 
     /// A process that has ended stays in the cache only if it has more bytes than this.
     private static let largeProcessSize = 16 << 10
@@ -56,40 +76,58 @@ struct ProcessLoader {
         var gaps: [Gap] = []
         for row in rows {
             var process = try Self.process(row)
-            let key = process.key
-            let last = try row.int(7)
-            let snapshot = try row.int(9)
-            if let progress = cached[key] {
-                // The cache is ahead or differs if the ID was reused, or if the database was restored from a backup.
-                let isUpToDate = try progress.events == last && progress.time == row.int(8)
-                guard isUpToDate || progress.events < last else { throw outdated(key) }
+            let history = try History(row)
+            let firstRowToRead: Int
+            if let progress = cached[process.key] {
+                try validate(progress, of: process.key, against: history)
                 process.progress = progress
-                if progress.events < last { gaps.append((key, progress.events, last)) }
+                // A cached state also reads its own last row, to check it.
+                firstRowToRead = progress.events
             } else {
-                let text = try row.bytes(10)
-                guard let state = ProcessState(json: try StoredJSON.parse(text)) else {
-                    throw ProcessRefusal.laterVersion("process \(process.displayID)")
-                }
-                process.progress = StoredProcess.Progress(
-                    state: state,
-                    events: snapshot,
-                    time: try row.int(8),
-                    snapshotSize: text.count
-                )
-                if snapshot < last { gaps.append((key, snapshot + 1, last)) }
+                process.progress = try Self.snapshot(in: row, history: history, of: process.displayID)
+                firstRowToRead = history.snapshotRow + 1
             }
-            process.progress.snapshot = snapshot
-            processes[key] = process
+
+            if process.progress.events < history.lastRow {
+                gaps.append(Gap(key: process.key, first: firstRowToRead, last: history.lastRow))
+            }
+            process.progress.snapshot = history.snapshotRow
+            processes[process.key] = process
         }
 
-        if !gaps.isEmpty { try await replay(gaps, onto: &processes, connection) }
+        if !gaps.isEmpty { try await replay(gaps, onto: &processes, using: connection) }
         return processes
+    }
+
+    /// Evicts a cached state, and throws, if it is ahead of the database or differs from it. That happens if the ID was
+    /// reused, or if the database was restored from a backup.
+    private func validate(_ progress: StoredProcess.Progress, of key: String, against history: History) throws {
+        let isUpToDate = progress.events == history.lastRow && progress.time == history.changed
+        guard isUpToDate || progress.events < history.lastRow else { throw evictOutdated(key) }
+    }
+
+    /// Decodes the snapshot in the row of a process that is not cached.
+    private static func snapshot(
+        in row: PostgresRow,
+        history: History,
+        of id: String
+    ) throws -> StoredProcess.Progress {
+        let text = try row.bytes(10)
+        guard let state = ProcessState(json: try StoredJSON.parse(text)) else {
+            throw ProcessRefusal.laterVersion("process \(id)")
+        }
+        return StoredProcess.Progress(
+            state: state,
+            events: history.snapshotRow,
+            time: history.changed,
+            snapshotSize: text.count
+        )
     }
 
     private func replay(
         _ gaps: [Gap],
         onto processes: inout [String: StoredProcess],
-        _ connection: PostgresConnection
+        using connection: PostgresConnection
     ) async throws {
         let eventRows = try await connection.query(
             Self.selectEvents,
@@ -97,7 +135,8 @@ struct ProcessLoader {
         )
         for row in eventRows {
             let key = try row.text(0)
-            guard try processes[key]?.progress.replay(row) == true else { throw outdated(key) }
+            let isSameHistory = try processes[key]?.progress.replay(row) ?? false
+            guard isSameHistory else { throw evictOutdated(key) }
         }
     }
 
@@ -127,7 +166,7 @@ struct ProcessLoader {
     }
 
     /// Forgets a cached state, and returns a serialization failure, which makes the transaction start again.
-    private func outdated(_ key: String) -> PostgresError {
+    private func evictOutdated(_ key: String) -> PostgresError {
         cache.remove(key)
         return PostgresError(.server(sqlState: "40001"), "the cached state of process \(key) is out of date")
     }

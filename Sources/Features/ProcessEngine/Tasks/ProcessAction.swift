@@ -10,7 +10,12 @@ struct ProcessAction: CeleryTask {
     static let name = "chard.process.request"
     static let options = TaskOptions(queue: ProcessMessage.queue, ignoreResult: false)
 
-    /// What to do: `start`, `signal`, `approve`, `reject`, `cancel` or `state`. It decides which other fields apply.
+    /// What a client can ask for.
+    private enum Kind: String {
+        case start, signal, approve, reject, cancel, state
+    }
+
+    /// The raw value of a `Kind`. It decides which other fields apply.
     var action: String
     /// The process ID.
     var process: String
@@ -35,7 +40,7 @@ struct ProcessAction: CeleryTask {
     func run(_ engine: ProcessEngine, _ context: TaskContext) async throws -> CeleryValue {
         do {
             try ProcessID.check(process)
-            if action == "state" { return try await state(engine) }
+            if Kind(rawValue: action) == .state { return try await state(engine) }
 
             let origin = ProcessRequest.Origin(task: context.id, expires: context.message.expires)
             let request = ProcessRequest(
@@ -53,26 +58,38 @@ struct ProcessAction: CeleryTask {
 
     /// The engine's operation for the action. `task` is this task's ID, which is the default ID of a signal.
     func operation(task: String) throws -> ProcessRequest.Operation {
-        switch action {
-        case "start": .start(try start(task: task))
-        case "signal": .command(.signal(try required(name, "name"), value ?? .null, id: signalID ?? task))
-        case "approve":
-            .command(.approve(step: try required(step, "step"), by: try required(by, "by"), comment: comment))
-        case "reject": .command(.reject(step: try required(step, "step"), by: try required(by, "by"), comment: comment))
-        case "cancel": .command(.cancel(by: by ?? "a client", reason: reason))
-        default:
+        switch Kind(rawValue: action) {
+        case .start:
+            return .start(try start(task: task))
+        case .signal:
+            return .command(.signal(try required(name, field: "name"), value ?? .null, id: signalID ?? task))
+        case .approve:
+            let (step, user) = try decisionFields()
+            return .command(.approve(step: step, by: user, comment: comment))
+        case .reject:
+            let (step, user) = try decisionFields()
+            return .command(.reject(step: step, by: user, comment: comment))
+        case .cancel:
+            return .command(.cancel(by: by ?? "a client", reason: reason))
+        // `state` changes nothing, so `run` replies to it without an operation.
+        case .state, nil:
             throw ProcessRefusal("unknown action \"\(action)\"; use start, signal, approve, reject, cancel or state")
         }
+    }
+
+    /// The fields that `approve` and `reject` require.
+    private func decisionFields() throws -> (step: String, user: String) {
+        (step: try required(step, field: "step"), user: try required(by, field: "by"))
     }
 
     private func start(task: String) throws -> ProcessStart {
         if let input, !input.isNull, input.mapValue == nil {
             throw ProcessRefusal("the input of a process must be a dict, not \(input.pythonTypeName)")
         }
-        var start = try ProcessStart(required(name, "name"), version: version, input: input, project: project)
+        var start = try ProcessStart(required(name, field: "name"), version: version, input: input, project: project)
         start.replies = true
         if let signal, !signal.isNull {
-            let name = try required(signal["name"]?.stringValue, "signal.name")
+            let name = try required(signal["name"]?.stringValue, field: "signal.name")
             start.signal = (name, signal["value"] ?? .null, try id(of: signal) ?? signalID ?? task)
         }
         return start
@@ -88,7 +105,7 @@ struct ProcessAction: CeleryTask {
         return text
     }
 
-    private func required(_ text: String?, _ field: String) throws -> String {
+    private func required(_ text: String?, field: String) throws -> String {
         guard let text, !text.isEmpty else { throw ProcessRefusal("the action \(action) requires \(field)") }
         return text
     }

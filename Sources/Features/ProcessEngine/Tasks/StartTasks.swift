@@ -20,14 +20,17 @@ struct ProcessBegin: CeleryTask {
     func run(_ engine: ProcessEngine, _ context: TaskContext) async throws {
         try await engine.start(for: context) {
             var start = try ProcessStart(process, version: version, input: input, project: project)
-            if case .array(let pair)? = parent, pair.count == 2, let key = pair[0].stringValue,
-                let call = pair[1].intValue
-            {
-                let depth = context.message.customHeaders?[ProcessMessage.depthHeader]?.intValue ?? 1
-                start.parent = ProcessState.Parent(process: key, call: call, depth: depth)
-            }
+            start.parent = parentProcess(in: context)
             return start
         }
+    }
+
+    /// The process that has sent this task, or nil if the task does not start a subprocess.
+    private func parentProcess(in context: TaskContext) -> ProcessState.Parent? {
+        guard case .array(let pair)? = parent, pair.count == 2 else { return nil }
+        guard let key = pair[0].stringValue, let call = pair[1].intValue else { return nil }
+        let depth = context.message.customHeaders?[ProcessMessage.depthHeader]?.intValue ?? 1
+        return ProcessState.Parent(process: key, call: call, depth: depth)
     }
 }
 
@@ -43,10 +46,12 @@ struct ProcessBeginWithInput: CeleryTask {
 
     func run(_ engine: ProcessEngine, _ context: TaskContext) async throws {
         try await engine.start(for: context) {
+            guard let input, !input.isNull, input.mapValue == nil else {
+                return try ProcessStart(process, version: version, input: input, project: project)
+            }
             // A value that is not a map is the process's only input.
-            let isSoleInput = input.map { !$0.isNull && $0.mapValue == nil } ?? false
-            var start = try ProcessStart(process, version: version, input: isSoleInput ? nil : input, project: project)
-            start.soleInput = isSoleInput ? input : nil
+            var start = try ProcessStart(process, version: version, input: nil, project: project)
+            start.soleInput = input
             return start
         }
     }

@@ -18,29 +18,29 @@ struct BatchOutcome {
 
     init(_ batch: ProcessBatch) {
         changes = ProcessChanges(now: batch.now, keys: batch.artifacts.keys)
-        for key in batch.keys { apply(batch.requests[key] ?? [], to: key, batch) }
+        for key in batch.keys { apply(batch.requests[key] ?? [], to: key, in: batch) }
     }
 
     /// Applies starts first, then requests that were kept for the start, then all others in their order.
-    private mutating func apply(_ requests: [ProcessRequest], to key: String, _ batch: ProcessBatch) {
+    private mutating func apply(_ requests: [ProcessRequest], to key: String, in batch: ProcessBatch) {
         var kept = batch.kept[key] ?? []
         var transition: ProcessTransition?
         do {
-            transition = try batch.processes[key].map { try ProcessTransition($0, batch) }
+            transition = try batch.processes[key].map { try ProcessTransition($0, in: batch) }
         } catch {
             replies += requests.map { ($0, .failure(error)) }
             return
         }
 
-        var accepted = applyStarts(requests, to: &transition, key: key, kept: &kept, batch)
-        guard var transition = transition.take() else { return replyWithoutProcess(requests, key, kept) }
+        var accepted = applyStarts(requests, to: &transition, key: key, kept: &kept, in: batch)
+        guard var transition = transition.take() else { return replyWithoutProcess(requests, key: key, kept: kept) }
 
         var applied = Set(kept.filter(\.isReceipt).map(\.task))
         applyKept(kept, to: &transition, applied: &applied)
         for request in requests {
             guard let command = request.command else { continue }
             do {
-                try handle(command, from: request.origin?.task, &transition, &applied)
+                try applyOnce(command, from: request.origin?.task, to: &transition, applied: &applied)
                 accepted.append(request)
             } catch {
                 replies.append((request, .failure(error)))
@@ -60,7 +60,7 @@ struct BatchOutcome {
         to transition: inout ProcessTransition?,
         key: String,
         kept: inout [StoredRequest],
-        _ batch: ProcessBatch
+        in batch: ProcessBatch
     ) -> [ProcessRequest] {
         var accepted: [ProcessRequest] = []
         for request in requests {
@@ -70,24 +70,34 @@ struct BatchOutcome {
                     throw ProcessRefusal("the start of subprocess \(key) was rejected earlier")
                 }
                 // A rejected start must leave nothing behind, so it works on a copy.
-                var attempt = try transition ?? ProcessTransition(starting: start, as: request, batch)
-                let commands = kept.map(\.command) + requests.map(\.command)
-                let isStopped = commands.contains { $0?.stopsProcess == true }
+                var attempt = try transition ?? ProcessTransition(starting: start, as: request, in: batch)
+                let commands = kept.compactMap(\.command) + requests.compactMap(\.command)
+                let isStopped = commands.contains(where: \.stopsProcess)
                 try attempt.start(start, as: request.id, isStopped: isStopped, firstEvent: batch.firstEvents[key])
                 transition = attempt
                 accepted.append(request)
             } catch {
                 replies.append((request, .failure(error)))
                 guard let parent = start.parent, transition == nil else { continue }
-
-                // The parent's step fails, and later requests to the subprocess are not kept for a start.
-                messages.append(.broken(key, parent, "\(error)", type: nil, id: ProcessID.of(task: "\(key).rejected")))
-                let rejection = StoredRequest(task: "", .rejectedStart(parent: parent.process))
-                changes.requests.add(rejection, key: key, id: request.id)
-                kept.append(rejection)
+                kept.append(rejectSubprocess(key, id: request.id, of: parent, error: error))
             }
         }
         return accepted
+    }
+
+    /// Fails the parent's step, and stores the rejection so that later requests are not kept for a start.
+    ///
+    /// - Returns: The stored rejection.
+    private mutating func rejectSubprocess(
+        _ key: String,
+        id: String,
+        of parent: ProcessState.Parent,
+        error: any Error
+    ) -> StoredRequest {
+        messages.append(.broken(key, parent, "\(error)", type: nil, id: ProcessID.of(task: "\(key).rejected")))
+        let rejection = StoredRequest(task: "", .rejectedStart(parent: parent.process))
+        changes.requests.add(rejection, key: key, id: id)
+        return rejection
     }
 
     /// Applies the requests that arrived before the start. Their senders no longer wait, so a rejection is only logged.
@@ -100,7 +110,7 @@ struct BatchOutcome {
             guard let command = request.command else { continue }
             changes.requests.remove(task: request.task, key: transition.process.key)
             do {
-                try handle(command, from: request.task, &transition, &applied)
+                try applyOnce(command, from: request.task, to: &transition, applied: &applied)
             } catch {
                 warnings.append(
                     "rejected a request that was kept for process \(transition.process.displayID): \(error)"
@@ -110,11 +120,11 @@ struct BatchOutcome {
     }
 
     /// Applies a command once for each task ID. The machine does that itself for signals.
-    private mutating func handle(
+    private mutating func applyOnce(
         _ command: ProcessCommand,
         from task: String?,
-        _ transition: inout ProcessTransition,
-        _ applied: inout Set<String>
+        to transition: inout ProcessTransition,
+        applied: inout Set<String>
     ) throws {
         guard let task, !command.isSignal else { return try transition.handle(command) }
         guard !applied.contains(task) else { return }
@@ -135,7 +145,7 @@ struct BatchOutcome {
 
     /// Handles the commands for a process that does not exist. Those that may be early are kept for its start, unless
     /// that start was rejected.
-    private mutating func replyWithoutProcess(_ requests: [ProcessRequest], _ key: String, _ kept: [StoredRequest]) {
+    private mutating func replyWithoutProcess(_ requests: [ProcessRequest], key: String, kept: [StoredRequest]) {
         let parent = kept.lazy.compactMap(\.parentOfRejectedStart).first
         if let parent {
             for request in kept {

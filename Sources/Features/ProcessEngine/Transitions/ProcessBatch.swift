@@ -27,9 +27,9 @@ struct ProcessBatch {
 
     init(
         _ requests: [ProcessRequest],
-        _ states: StateCache,
-        _ definitions: DefinitionStore,
-        _ artifacts: BatchArtifacts
+        states: StateCache,
+        definitions: DefinitionStore,
+        artifacts: BatchArtifacts
     ) {
         self.definitions = definitions
         self.artifacts = artifacts
@@ -45,10 +45,10 @@ struct ProcessBatch {
         let starts = all.compactMap(\.start)
         let names = Set(starts.map(\.name))
         let projects = Set(starts.filter { $0.parent == nil }.compactMap(\.project))
-        let retried = all.filter { $0.command?.isRetry == true }.map(\.key)
+        let retried = all.filter(\.isRetry).map(\.key)
         let needsQuotas = !projects.isEmpty || !retried.isEmpty
         // Reports are never stored as requests, so a batch of reports does not read that table.
-        let addressed = all.filter { $0.command?.isReport != true }.map(\.key)
+        let addressed = all.filter { !$0.isReport }.map(\.key)
 
         var statements = ["BEGIN", loader.select(locks: true), Self.time]
         if !names.isEmpty { statements.append(DefinitionStore.startable(names)) }
@@ -65,8 +65,8 @@ struct ProcessBatch {
         if !addressed.isEmpty { try readKept(results.removeFirst()) }
 
         let restarted = all.filter { $0.start != nil && processes[$0.key] != nil }.map(\.key)
-        try await readFirstEvents(restarted, connection)
-        try await loadDefinitions(for: starts, connection)
+        try await readFirstEvents(of: restarted, on: connection)
+        try await loadDefinitions(for: starts, on: connection)
     }
 
     /// The latest version in the start's range. A pre-release must be named.
@@ -91,7 +91,7 @@ struct ProcessBatch {
     }
 
     /// Loads the definitions of the existing processes, and those that the starts would choose.
-    private func loadDefinitions(for starts: [ProcessStart], _ connection: PostgresConnection) async throws {
+    private func loadDefinitions(for starts: [ProcessStart], on connection: PostgresConnection) async throws {
         var needed = Set(processes.values.map { DefinitionStore.Key(name: $0.name, version: $0.version) })
         for start in starts {
             if let version = version(for: start) {
@@ -101,7 +101,7 @@ struct ProcessBatch {
         try await definitions.load(needed, connection)
     }
 
-    private mutating func readFirstEvents(_ keys: [String], _ connection: PostgresConnection) async throws {
+    private mutating func readFirstEvents(of keys: [String], on connection: PostgresConnection) async throws {
         guard !keys.isEmpty else { return }
         let rows = try await connection.query(
             "SELECT process::text, events::text FROM chard.process_events WHERE process = ANY ($1::uuid[]) AND number = 1",
@@ -139,5 +139,10 @@ extension ProcessCommand {
 
     var isSignal: Bool { if case .signal = self { true } else { false } }
 
-    fileprivate var isRetry: Bool { if case .retry = self { true } else { false } }
+}
+
+extension ProcessRequest {
+    fileprivate var isReport: Bool { command?.isReport ?? false }
+
+    fileprivate var isRetry: Bool { if case .retry = command { true } else { false } }
 }

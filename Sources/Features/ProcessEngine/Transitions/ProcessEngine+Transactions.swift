@@ -16,29 +16,36 @@ extension ProcessEngine {
             guard !batch.isEmpty else { return }
             do {
                 try await transact(batch)
-                return logOutage(nil)
+                return noteEndOfOutage()
             } catch let error as PostgresError where !error.isFinal {
                 if !error.isConflict {
-                    logOutage(error)
-                    // The transaction may have committed although the COMMIT got no response.
-                    await driver.renew()
-                    for request in batch where !request.waitsForDatabase {
-                        request.complete(with: .failure(error))
-                    }
+                    await handleOutage(error, during: batch)
                     if batch.allSatisfy(\.isComplete) { return }
                 }
                 try? await Task.sleep(for: backoff.pause)
                 backoff.grow()
             } catch {
-                // One request has caused the error and must not fail the others, so the batch is halved until it is
-                // alone.
-                guard batch.count > 1 else { return batch[0].complete(with: .failure(error)) }
-                let middle = batch.count / 2
-                await execute(Array(batch[..<middle]))
-                await execute(Array(batch[middle...]))
-                return
+                return await isolate(error, in: batch)
             }
         }
+    }
+
+    /// Fails the requests that do not wait for the database.
+    private func handleOutage(_ error: PostgresError, during batch: [ProcessRequest]) async {
+        noteOutage(error)
+        // The transaction may have committed although the COMMIT got no response.
+        await driver.renew()
+        for request in batch where !request.waitsForDatabase {
+            request.complete(with: .failure(error))
+        }
+    }
+
+    /// Halves a batch until the request that causes an error is alone, so that it does not fail the others.
+    private func isolate(_ error: any Error, in batch: [ProcessRequest]) async {
+        guard batch.count > 1 else { return batch[0].complete(with: .failure(error)) }
+        let middle = batch.count / 2
+        await execute(Array(batch[..<middle]))
+        await execute(Array(batch[middle...]))
     }
 
     /// Fails the requests whose senders have stopped waiting, so that they are not applied later.
@@ -56,14 +63,14 @@ extension ProcessEngine {
         let driver = try await driver.id()
         var batch = ProcessBatch(
             requests,
-            states,
-            definitions,
-            BatchArtifacts(artifacts, keys: celery.configuration.encryption.keys)
+            states: states,
+            definitions: definitions,
+            artifacts: BatchArtifacts(artifacts, keys: celery.configuration.encryption.keys)
         )
         let (outcome, messages) = try await pool.withConnection { connection in
             try await batch.read(connection)
-            let outcome = try await self.outcome(of: batch, connection)
-            return try await commit(outcome, batch.artifacts, driver, connection)
+            let outcome = try await self.outcome(of: batch, on: connection)
+            return try await commit(outcome, artifacts: batch.artifacts, driver: driver, on: connection)
         }
 
         if sendsMessages { sender.send(messages) }
@@ -77,9 +84,9 @@ extension ProcessEngine {
     /// Stores the outcome and its messages in one round trip, and returns both.
     private func commit(
         _ outcome: consuming BatchOutcome,
-        _ artifacts: BatchArtifacts,
-        _ driver: Int,
-        _ connection: PostgresConnection
+        artifacts: BatchArtifacts,
+        driver: Int,
+        on connection: PostgresConnection
     ) async throws -> (BatchOutcome, [ProcessSender.Item]) {
         let messages = outcome.messages.map { (id: self.driver.nextMessage(of: driver), message: $0) }
         for (id, message) in messages { outcome.changes.add(message, id: id) }
@@ -92,7 +99,7 @@ extension ProcessEngine {
     }
 
     /// Computes the outcome. It does so again whenever it turns out to need artifacts that are not in memory.
-    private func outcome(of batch: ProcessBatch, _ connection: PostgresConnection) async throws -> BatchOutcome {
+    private func outcome(of batch: ProcessBatch, on connection: PostgresConnection) async throws -> BatchOutcome {
         while true {
             let outcome = BatchOutcome(batch)
             let missing = batch.artifacts.takeMissing()
@@ -102,15 +109,15 @@ extension ProcessEngine {
         }
     }
 
-    /// Logs one line when an outage begins, and one when it ends.
-    private func logOutage(_ error: PostgresError?) {
-        let isOutage = error != nil
-        guard isInOutage.exchange(isOutage, ordering: .relaxed) != isOutage else { return }
-        if let error {
-            celery.logger.error("processes: \(error); retrying")
-        } else {
-            celery.logger.notice("processes: the database is available again")
-        }
+    /// Records that the database is unavailable. Only the first error of an outage is logged.
+    private func noteOutage(_ error: PostgresError) {
+        let wasInOutage = isInOutage.exchange(true, ordering: .relaxed)
+        if !wasInOutage { celery.logger.error("processes: \(error); retrying") }
+    }
+
+    private func noteEndOfOutage() {
+        let wasInOutage = isInOutage.exchange(false, ordering: .relaxed)
+        if wasInOutage { celery.logger.notice("processes: the database is available again") }
     }
 }
 
@@ -124,8 +131,9 @@ extension PostgresError {
 
     /// Whether a concurrent transaction caused the error, so that the next attempt can succeed.
     fileprivate var isConflict: Bool {
+        guard let sqlState else { return false }
         // 23505 means that another worker inserted the same process. Class 40 is "transaction rollback".
-        sqlState == "23505" || sqlState?.hasPrefix("40") == true
+        return sqlState == "23505" || sqlState.hasPrefix("40")
     }
 }
 

@@ -4,6 +4,9 @@ import OrderedCollections
 
 /// What one transaction does to one process.
 struct ProcessTransition {
+    /// How many versions an error lists.
+    private static let maxListedVersions = 10
+
     private(set) var process: StoredProcess
     private(set) var machine: ProcessMachine
     private let artifacts: BatchArtifacts
@@ -14,7 +17,7 @@ struct ProcessTransition {
     /// The starts of this transaction that wait for the end, apart from the one that `process.replies` covers.
     private var newCallers: [ProcessCaller] = []
 
-    init(_ process: StoredProcess, _ batch: ProcessBatch) throws {
+    init(_ process: StoredProcess, in batch: ProcessBatch) throws {
         guard let definition = batch.definitions[process.name, process.version] else {
             throw ProcessRefusal("the definition \(process.name) \(process.version) is missing; publish it again")
         }
@@ -34,21 +37,21 @@ struct ProcessTransition {
     }
 
     /// Begins the transition of a process that has no row yet.
-    init(starting start: ProcessStart, as request: ProcessRequest, _ batch: ProcessBatch) throws {
-        guard let version = batch.version(for: start) else { throw Self.noVersion(for: start, batch) }
+    init(starting start: ProcessStart, as request: ProcessRequest, in batch: ProcessBatch) throws {
+        guard let version = batch.version(for: start) else { throw Self.noVersion(for: start, in: batch) }
         var process = StoredProcess(key: request.key, id: request.id, name: start.name, version: version)
         process.project = start.project
         process.replies = start.replies
-        try self.init(process, batch)
+        try self.init(process, in: batch)
     }
 
-    private static func noVersion(for start: ProcessStart, _ batch: ProcessBatch) -> ProcessRefusal {
+    private static func noVersion(for start: ProcessStart, in batch: ProcessBatch) -> ProcessRefusal {
         guard let versions = batch.versions[start.name] else {
             return ProcessRefusal(
                 "there is no process \(start.name), or all its versions are retired; publish one with `chard process publish`"
             )
         }
-        let latest = versions.sorted().suffix(10).map(\.description).joined(separator: ", ")
+        let latest = versions.sorted().suffix(maxListedVersions).map(\.description).joined(separator: ", ")
         return ProcessRefusal(
             "no version of \(start.name) matches \((start.version ?? .any).text); there are \(latest)"
         )
@@ -76,32 +79,44 @@ struct ProcessTransition {
         guard start.project == process.project else { throw ProcessConflict(id: id, difference: "project") }
 
         let isFirst = process.isNew && machine.events.isEmpty
-        let definition = machine.definition
         if isUnstarted {
-            let needsAdmission = hasQuota && start.parent == nil
-            let input = try definition.checked(start.input(for: definition))
-            machine.start(
-                input,
-                parent: start.parent,
-                isQueued: needsAdmission || isStopped,
-                hasOwnID: process.displayID != process.key
-            )
-            isHeldBack = isStopped && !needsAdmission
-        } else if start.signal == nil, let event = firstEvent ?? machine.events.first, event.kind == .started {
-            let original = event.artifact.map(artifacts.value) ?? event.value
-            guard start.matches(original?.mapValue ?? [:], definition) else {
-                throw ProcessConflict(id: id, difference: "input")
-            }
+            try startMachine(start, isStopped: isStopped)
+        } else if start.signal == nil {
+            try ensureSameInput(start, as: id, firstEvent: firstEvent ?? machine.events.first)
         }
 
         if let signal = start.signal { try machine.handle(.signal(signal.name, signal.value, id: signal.id)) }
         if let caller = start.caller {
             newCallers.append(caller)
-        } else if start.replies, !isFirst {
-            // The process's own end stores a result only under its ID, and only if that end is still to come.
-            let isCovered = process.replies && id == process.displayID && !process.state.status.isOver
-            if !isCovered { newCallers.append(ProcessCaller(id: id)) }
+        } else if start.replies, !isFirst, !storesResultAtEnd(under: id) {
+            newCallers.append(ProcessCaller(id: id))
         }
+    }
+
+    private mutating func startMachine(_ start: ProcessStart, isStopped: Bool) throws {
+        let needsAdmission = hasQuota && start.parent == nil
+        let input = try machine.definition.checked(start.input(for: machine.definition))
+        machine.start(
+            input,
+            parent: start.parent,
+            isQueued: needsAdmission || isStopped,
+            hasOwnID: process.displayID != process.key
+        )
+        isHeldBack = isStopped && !needsAdmission
+    }
+
+    /// Throws if a repeated start has another input than the one that the process began with.
+    private func ensureSameInput(_ start: ProcessStart, as id: String, firstEvent: ProcessEvent?) throws {
+        guard let firstEvent, firstEvent.kind == .started else { return }
+        let original = firstEvent.artifact.map(artifacts.value) ?? firstEvent.value
+        guard start.matches(original?.mapValue ?? [:], machine.definition) else {
+            throw ProcessConflict(id: id, difference: "input")
+        }
+    }
+
+    /// Whether the process's own end is still to come, and will store a result under this task ID.
+    private func storesResultAtEnd(under id: String) -> Bool {
+        process.replies && id == process.displayID && !process.state.status.isOver
     }
 
     /// Whether the machine has had no `started` event, because the process is new or has lost its start.
@@ -127,8 +142,12 @@ struct ProcessTransition {
         if let due = machine.state.due, due <= machine.now { try? machine.handle(.fireTimers) }
 
         process.progress.state = machine.state
-        if !machine.events.isEmpty { record(into: &outcome) }
-        notifyCallers(&outcome)
+        if !machine.events.isEmpty {
+            addChanges(to: &outcome)
+            addQuotaChanges(to: &outcome)
+            addEffects(to: &outcome)
+        }
+        notifyCallers(newCallers, in: &outcome)
         outcome.processes.append(process)
     }
 
@@ -144,10 +163,10 @@ struct ProcessTransition {
         return machine.hasEnded && machine.state.openCalls.isEmpty ? .ends : .unchanged
     }
 
-    private mutating func record(into outcome: inout BatchOutcome) {
+    /// Adds the events, the version and the approvals that the database must store.
+    private mutating func addChanges(to outcome: inout BatchOutcome) {
         // These copies are needed because `process` is passed as `inout` below.
         let machine = machine
-        let state = machine.state
         let polling = polling
         outcome.changes.add(&process, machine.events, polling: polling, input: machine.input.mapValue ?? [:])
         if machine.definition.version != process.version {
@@ -155,13 +174,19 @@ struct ProcessTransition {
             outcome.changes.setVersion(of: process)
         }
 
-        let approvals = OpenApproval.all(in: state, machine.definition)
+        let approvals = OpenApproval.all(in: machine.state, machine.definition)
         outcome.changes.approvals.add(process.key, from: approvalsBefore, to: approvals)
-        if let project = process.project, state.parent == nil {
-            if machine.events.contains(where: { $0.kind == .admitted }) { outcome.changes.countAdmission(in: project) }
-            if state.status == .queued || state.status.isOver { outcome.affectsQuotas = true }
-        }
+    }
 
+    /// Counts an admission, and notes whether the project's queue has changed. Subprocesses have no quota.
+    private func addQuotaChanges(to outcome: inout BatchOutcome) {
+        guard let project = process.project, machine.state.parent == nil else { return }
+        if machine.events.contains(where: { $0.kind == .admitted }) { outcome.changes.countAdmission(in: project) }
+        if machine.state.status == .queued || machine.state.status.isOver { outcome.affectsQuotas = true }
+    }
+
+    /// Turns the machine's effects into alerts and messages.
+    private func addEffects(to outcome: inout BatchOutcome) {
         for (index, effect) in machine.effects.enumerated() {
             if case .alert(let text) = effect {
                 outcome.alerts.append("\(machine.definition.title) \(process.displayID) needs an operator: \(text)")
@@ -171,47 +196,4 @@ struct ProcessTransition {
         }
     }
 
-    /// Notifies the tasks that wait for the end. Every end updates the stored result, also after an operator's retry,
-    /// but a canvas continues only once.
-    private func notifyCallers(_ outcome: inout BatchOutcome) {
-        let isOver = machine.state.status.isOver
-        if machine.hasEnded, process.replies { outcome.messages.append(ProcessMessage(process.displayID, .end(end))) }
-        let mayNotify = (isOver || machine.hasEnded) && !machine.events.isEmpty && process.callers != nil
-        guard mayNotify || !newCallers.isEmpty else { return }
-
-        var callers = allCallers()
-        for (index, caller) in callers.enumerated() where machine.hasEnded || (isOver && !caller.isNotified) {
-            if let signature = caller.continuation(end, storesResult: caller.storesResult) {
-                outcome.messages.append(ProcessMessage(process.key, .task(signature, call: nil)))
-            } else if caller.storesResult {
-                outcome.messages.append(ProcessMessage(caller.id, .end(end)))
-            }
-            callers[index].canvas = nil
-            callers[index].isNotified = true
-        }
-        outcome.changes.setCallers(callers, of: process)
-    }
-
-    /// The stored callers, and the new ones that are not among them.
-    private func allCallers() -> [ProcessCaller] {
-        let stored = process.callers.flatMap { try? StoredJSON.parse($0).arrayValue } ?? []
-        var callers = stored.map(ProcessCaller.init(json:))
-        for caller in newCallers {
-            if let index = callers.firstIndex(where: caller.isSame) {
-                // A repeated start is notified again, because the stored result may have expired since.
-                if caller.canvas == nil { callers[index].isNotified = false }
-            } else {
-                callers.append(caller)
-            }
-        }
-        return callers
-    }
-
-    /// The result of the task that started the process.
-    private var end: Result<CeleryValue, ExceptionRecord> {
-        let state = machine.state
-        if state.status == .completed, !state.completedWithoutOutput { return .success(machine.output) }
-        let reason = CeleryValue.string(state.reason ?? state.status.rawValue)
-        return .failure(ExceptionRecord(module: "chard", type: "ProcessFailed", message: [reason]))
-    }
 }

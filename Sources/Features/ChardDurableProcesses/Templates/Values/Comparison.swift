@@ -81,10 +81,12 @@ extension CeleryValue {
         switch self {
         case .null: return false
         case .array(let items): return items.contains { $0.equals(part) }
-        case .map(let map): if let key = part.text ?? part.intValue.map(String.init) { return map[key] != nil }
-        default: if let text, let part = part.text { return part.isEmpty || text.contains(part) }
+        case .map(let map):
+            if part.isNull { return false }
+            if let key = part.text ?? part.intValue.map(String.init) { return map[key] != nil }
+        default:
+            if let text, let part = part.text { return part.isEmpty || text.contains(part) }
         }
-        if part.isNull, mapValue != nil { return false }
         throw TemplateError("'in' cannot search for \(part.pythonTypeName) in \(pythonTypeName)")
     }
 
@@ -106,7 +108,7 @@ extension CeleryValue {
         case (.time, _), (_, .time): return order(by: \.timeOfDay)
         case (.uuid, _), (_, .uuid): return order(by: \.uuidDigits)
         default:
-            // Beside NaN or an infinity, the size of a finite number does not matter.
+            // Compared with NaN or an infinity, the size of a finite number does not matter.
             return order(by: ExactNumber.init) ?? order { ExactNumber($0) == nil ? $0.approximation : 0 }
         }
     }

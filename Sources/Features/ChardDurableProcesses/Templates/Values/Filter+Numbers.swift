@@ -28,12 +28,7 @@ extension Filter {
     /// Applies `int`, `float` or `decimal`. Unlike in Jinja, a value that is not a number is an error without a
     /// fallback.
     func convert(_ input: CeleryValue, fallback: CeleryValue?) throws(TemplateError) -> CeleryValue {
-        var number = input
-        if case .bool(let flag) = input { number = flag ? 1 : 0 }
-        if case .string(let text) = input, let parsed = ExactNumber(parsing: String(text.trimmed)) {
-            number = parsed.decimal
-        }
-
+        let number = Self.coercedToNumber(input)
         if let exact = ExactNumber(number) {
             if self == .int { return try exact.integer() }
             if self == .decimal { return number.isDecimal ? number : exact.decimal }
@@ -52,5 +47,14 @@ extension Filter {
             "the filter '\(rawValue)' got a \(input.pythonTypeName) value that is not a finite number; "
                 + "to use a fallback, write '| \(rawValue)(0)'"
         )
+    }
+
+    /// A Boolean as 1 or 0, and a numeric string as a decimal. Any other value stays as it is.
+    private static func coercedToNumber(_ value: CeleryValue) -> CeleryValue {
+        switch value {
+        case .bool(let flag): .int(flag ? 1 : 0)
+        case .string(let text): ExactNumber(parsing: String(text.trimmed))?.decimal ?? value
+        default: value
+        }
     }
 }
