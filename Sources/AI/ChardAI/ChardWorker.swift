@@ -59,7 +59,7 @@ public struct ChardWorker: Service {
         _ setUp: @Sendable (_ celery: Celery, _ services: inout [any Service]) async throws -> Void
     ) async throws {
         Self.prepareProcess()
-        guard queues?.isEmpty != true else {
+        if let queues, queues.isEmpty {
             throw CeleryError.notRunning("starting a worker: `queues` is empty; name a queue, or pass nil for all")
         }
 

@@ -77,7 +77,7 @@ extension Tenant {
         let record = access.transactionRecord(name, key: key)
         // A transaction with a key may be repeated, so only those without one are tracked.
         let writes = key == nil ? access.writes : nil
-        guard writes?.begin(transaction: record, tenant: id) != false else {
+        if let writes, !writes.begin(transaction: record, tenant: id) {
             throw ExceptionRecord.valueError(
                 "this task has already run a transaction named \"\(name)\" for tenant \(id); give each one its own name "
                     + "or key"

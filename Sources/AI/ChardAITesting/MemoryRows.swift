@@ -12,6 +12,18 @@ final class MemoryRows: RowStore {
         var writes: [Int: Set<String>] = [:]
         var keyed: [Int: MemoryKeyedRows] = [:]
         var lastID: Int64 = 0
+
+        /// Returns the record under which an insert is made. If the task has deleted rows of an earlier attempt, the
+        /// rest of them are removed, and the insert is made again under the next record.
+        mutating func skipDeletedInserts(from first: InsertRecord, tenant: Int) -> InsertRecord {
+            let records = writes[tenant] ?? []
+            var record = first
+            while records.contains(record.name + InsertRecord.deletedMark) {
+                rows[tenant]?.removeAll { $0.task == record.task }
+                record = record.next
+            }
+            return record
+        }
     }
 
     private let table = Mutex(Table())
@@ -31,7 +43,7 @@ final class MemoryRows: RowStore {
     }
 
     func prepare(_ rows: [NewTenantRow], tenant: Int) throws {
-        guard tenant >= 0 else { throw TenantError.unknownTenant(tenant) }
+        try Self.check(tenant: tenant)
         try NewTenantRow.check(rows)
         if let row = try rows.firstIndex(where: { try !Self.isFinite(Self.parse($0.data)) }) {
             throw TenantError.malformedJSON(row: row, reason: "a number is not finite")
@@ -42,12 +54,7 @@ final class MemoryRows: RowStore {
         try prepare(rows, tenant: tenant)
         let now = Timestamp(Date())
         return table.withLock { table in
-            // If the task has deleted rows of this insert, the insert is made again under the next record.
-            var record = record
-            while table.writes[tenant]?.contains(record.name + InsertRecord.deletedMark) == true {
-                table.rows[tenant]?.removeAll { $0.task == record.task }
-                record = record.next
-            }
+            let record = table.skipDeletedInserts(from: record, tenant: tenant)
             guard !rows.isEmpty, table.writes[tenant, default: []].insert(record.name).inserted else { return 0 }
 
             for row in rows {
@@ -75,15 +82,15 @@ final class MemoryRows: RowStore {
         after: Int64?,
         limit: Int
     ) throws -> [TenantRow] {
-        try prepare([], tenant: tenant)
+        try Self.check(tenant: tenant)
         let requiredMembers = try containing.map(Self.parse)
         var page: [TenantRow] = []
         for row in table.withLock({ $0.rows[tenant] ?? [] }) where page.count < limit {
-            if row.id <= after ?? 0 { continue }
+            if let after, row.id <= after { continue }
             if let agent, row.agentID != agent { continue }
             if let since, row.createdAt < since { continue }
             if let until, row.createdAt >= until { continue }
-            if let requiredMembers, try !Self.contains(Self.parse(row.data), requiredMembers) { continue }
+            if let requiredMembers, try !Self.contains(Self.parse(row.data), part: requiredMembers) { continue }
             page.append(row)
         }
         return page
@@ -94,8 +101,10 @@ final class MemoryRows: RowStore {
         return table.withLock { table in
             let deleted = (table.rows[tenant] ?? []).filter { ids.contains($0.id) }
             table.rows[tenant]?.removeAll { ids.contains($0.id) }
-            for task in deleted.compactMap(\.task) where ownInserts.map(task.hasPrefix) == true {
-                table.writes[tenant]?.insert(task + InsertRecord.deletedMark)
+            if let ownInserts {
+                for task in deleted.compactMap(\.task) where task.hasPrefix(ownInserts) {
+                    table.writes[tenant]?.insert(task + InsertRecord.deletedMark)
+                }
             }
             return deleted.count
         }
@@ -110,7 +119,7 @@ final class MemoryRows: RowStore {
     }
 
     func run(_ operation: KeyedOperation, tenant: Int) throws -> [KeyedRow] {
-        try prepare([], tenant: tenant)
+        try Self.check(tenant: tenant)
         try Self.check(operation)
         return table.withLock { $0.keyed[tenant, default: MemoryKeyedRows()].run(operation) }
     }
@@ -150,8 +159,12 @@ final class MemoryRows: RowStore {
         throw TenantError.malformedJSON(row: nil, reason: "a number is not finite")
     }
 
+    private static func check(tenant: Int) throws {
+        guard tenant >= 0 else { throw TenantError.unknownTenant(tenant) }
+    }
+
     private func keyedRows(of tenant: Int) throws -> MemoryKeyedRows {
-        try prepare([], tenant: tenant)
+        try Self.check(tenant: tenant)
         return table.withLock { $0.keyed[tenant] } ?? MemoryKeyedRows()
     }
 
@@ -167,12 +180,12 @@ final class MemoryRows: RowStore {
     }
 
     /// Whether a value contains a part, by the rules of the `jsonb` operator `@>`.
-    private static func contains(_ value: CeleryValue, _ part: CeleryValue) -> Bool {
+    private static func contains(_ value: CeleryValue, part: CeleryValue) -> Bool {
         switch (value, part) {
         case (.map(let map), .map(let parts)):
-            parts.allSatisfy { key, part in map[key].map { contains($0, part) } ?? false }
+            parts.allSatisfy { key, part in map[key].map { contains($0, part: part) } ?? false }
         case (.array(let items), .array(let parts)):
-            parts.allSatisfy { part in items.contains { item in contains(item, part) } }
+            parts.allSatisfy { part in items.contains { item in contains(item, part: part) } }
         case (.int(let whole), .double(let number)), (.double(let number), .int(let whole)):
             Int(exactly: number) == whole
         case (.string(let text), .string(let other)): text.utf8.elementsEqual(other.utf8)

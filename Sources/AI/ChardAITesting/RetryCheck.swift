@@ -74,8 +74,10 @@ struct RetryCheck<Extra: Equatable> {
     }
 
     /// Describes where a point is in its task. `pointsSoFar` ends with that point.
-    private static func describe(_ point: StoreFaults.Point, among pointsSoFar: ArraySlice<StoreFaults.Point>) -> String
-    {
+    private static func describe(
+        _ point: StoreFaults.Point,
+        among pointsSoFar: ArraySlice<StoreFaults.Point>
+    ) -> String {
         let call = pointsSoFar.count { $0.task == point.task && $0.moment == point.moment }
         return switch point.moment {
         case .beforeCall: "before store call \(call)"
@@ -128,11 +130,11 @@ private struct EndInterruption: TaskMiddleware {
         let value: TaskValue
         do {
             value = try await next()
-        } catch  where error is TaskReplaced || error is TaskIgnored {
-            try faults.pass(context, .end)
+        } catch let error where error is TaskReplaced || error is TaskIgnored {
+            try faults.pass(context, at: .end)
             throw error
         }
-        try faults.pass(context, .end)
+        try faults.pass(context, at: .end)
         return value
     }
 }

@@ -46,6 +46,8 @@ final class StoreFaults: TestOutages {
         var interruptedAttempt: TaskAttempt?
     }
 
+    private static let retryDelay = Duration.seconds(1)
+
     private let state = Mutex(State())
 
     var points: [Point] { state.withLock { $0.points } }
@@ -84,19 +86,19 @@ final class StoreFaults: TestOutages {
         guard state.withLock({ $0.interruptedAttempt }) != TaskAttempt(context) else {
             throw Self.interruption(of: context)
         }
-        try pass(context, .beforeCall)
+        try pass(context, at: .beforeCall)
         let value: Value
         do {
             value = try await call()
         } catch let outage as Outage {
-            throw Self.error(for: outage.store, context)
+            throw Self.error(for: outage.store, context: context)
         }
-        try pass(context, .afterCall)
+        try pass(context, at: .afterCall)
         return value
     }
 
     /// Counts a point, and throws if the task is to be interrupted there.
-    func pass(_ context: TaskContext, _ moment: Moment) throws {
+    func pass(_ context: TaskContext, at moment: Moment) throws {
         let isInterrupted = state.withLock { state in
             state.points.append(Point(task: context.message.task, moment: moment))
             guard state.points.count == state.interruptAt else { return false }
@@ -107,17 +109,17 @@ final class StoreFaults: TestOutages {
     }
 
     /// The error with which a worker would end the attempt during this outage.
-    private static func error(for store: TestStores.Store, _ context: TaskContext) -> any Error {
+    private static func error(for store: TestStores.Store, context: TaskContext) -> any Error {
         let cause = ExceptionRecord.builtin("ConnectionError", "the test has made \(store.name) unavailable")
         if store == .models { return context.retry(cause: cause) }
         guard context.allowsRetries else { return cause }
-        return context.retry(whenAvailable: store.name, after: .seconds(1), cause: cause)
+        return context.retry(whenAvailable: store.name, after: retryDelay, cause: cause)
     }
 
     /// The error that interrupts an attempt. Like a redelivery, it uses up none of the task's retries.
     private static func interruption(of context: TaskContext) -> TaskRetry {
         let cause = ExceptionRecord.builtin("ConnectionError", "the test has interrupted this attempt")
-        return context.retry(whenAvailable: "the interrupted store", after: .seconds(1), cause: cause)
+        return context.retry(whenAvailable: "the interrupted store", after: retryDelay, cause: cause)
     }
 }
 

@@ -14,7 +14,7 @@ extension ModelRequest {
 
     /// A minimal request to the same model, which shows whether the server works. It is nil if this request has nothing
     /// that could make a healthy server fail.
-    var control: ModelRequest? {
+    var controlRequest: ModelRequest? {
         if case .prompt = input, options.isEmpty, format == nil, think == nil { return nil }
         return ModelRequest(model: model, input: .prompt("Hi", system: nil), options: ["num_predict": .integer(1)])
     }
@@ -29,24 +29,29 @@ extension ModelRequest {
         guard completion.toolCalls.isEmpty else { return nil }
 
         let isCutOff = completion.finishReason == "length"
-        if completion.text.isEmpty, !completion.thinking.isEmpty {
-            return isCutOff
-                ? "the model reached its token limit while thinking; raise num_predict or pass think=False"
-                : "the model stopped after thinking, without an answer; change the prompt or pass think=False"
-        }
-
-        // Ollama discards a tool call that it cannot parse.
-        let hasGeneratedTokens = (completion.answerTokens ?? 0) > 1
-        if completion.text.isEmpty, !tools.isEmpty, isCutOff || hasGeneratedTokens {
-            return isCutOff
-                ? "the model reached its token limit in the middle of a tool call; raise num_predict"
-                : "the model wrote a tool call that the server could not parse; describe the tools more clearly"
+        if completion.text.isEmpty, let reason = reasonForMissingText(in: completion, isCutOff: isCutOff) {
+            return reason
         }
 
         if format != nil, !isCutOff, (try? CeleryValue(plainJSON: Array(completion.text.utf8))) == nil {
             return "the answer is not JSON; \(adviceOnFormat)"
         }
         return nil
+    }
+
+    /// Explains a completion with neither text nor tool calls. Returns nil if the model just had nothing to say.
+    private func reasonForMissingText(in completion: ModelCompletion, isCutOff: Bool) -> String? {
+        if !completion.thinking.isEmpty {
+            return isCutOff
+                ? "the model reached its token limit while thinking; raise num_predict or pass think=False"
+                : "the model stopped after thinking, without an answer; change the prompt or pass think=False"
+        }
+
+        guard !tools.isEmpty else { return nil }
+        if isCutOff { return "the model reached its token limit in the middle of a tool call; raise num_predict" }
+        // Ollama discards a tool call that it cannot parse, so only the number of tokens shows that there was one.
+        guard let tokens = completion.answerTokens, tokens > 1 else { return nil }
+        return "the model wrote a tool call that the server could not parse; describe the tools more clearly"
     }
 
     /// The most likely fix for a response that should have been JSON.

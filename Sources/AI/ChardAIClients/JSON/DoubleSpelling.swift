@@ -11,6 +11,21 @@ package enum DoubleSpelling: Sendable, CaseIterable {
     /// For a store that rounds only in the request, or never.
     case roundedInRequest
 
+    /// How many doubles on each side of a number are tried in its place.
+    private static let maxNeighbourDistance = 4
+    /// How many doubles on each side of the ideal digits are tried for each exponent.
+    private static let maxDigitsDistance = 2
+    /// The number of decimal digits that always fit into the `UInt64` in which `serde_json` collects them.
+    private static let maxDigits = 19
+    /// Whole numbers below this limit are printed without an exponent.
+    private static let plainNotationLimit = 1e16
+    /// Up to 15 digits convert to a double exactly.
+    private static let exactDigitsLimit: UInt64 = 1_000_000_000_000_000
+    /// The highest power of ten that a double holds exactly.
+    private static let maxExactExponent: UInt = 22
+    /// The highest power of ten that a double holds at all.
+    private static let maxExponent = 308
+
     /// The text to send for `number`. If no text gives exactly that number, this is its usual text.
     package func text(for number: Double) -> String {
         guard number.isFinite, !Self.isStable(number) else { return number.description }
@@ -25,7 +40,8 @@ package enum DoubleSpelling: Sendable, CaseIterable {
 
     /// The nearby doubles that become `number` when a store prints and parses them.
     private static func neighbours(reparsedAs number: Double) -> [Double] {
-        (-4...4).map { number + Double($0) * number.ulp }.filter { reparsed($0) == number }
+        let steps = -maxNeighbourDistance...maxNeighbourDistance
+        return steps.map { number + Double($0) * number.ulp }.filter { reparsed($0) == number }
     }
 
     /// Whether the usual text of the number survives any number of such parsers.
@@ -36,28 +52,29 @@ package enum DoubleSpelling: Sendable, CaseIterable {
     /// The number after a store has printed and parsed it.
     package static func reparsed(_ number: Double) -> Double {
         guard number.isFinite else { return number }
-        let isWhole = number == number.rounded() && number.magnitude < 1e16
+        let isWhole = number == number.rounded() && number.magnitude < plainNotationLimit
         return parsed(isWhole ? "\(Int(number)).0" : number.description)
     }
 
     /// Whether the number has at most 15 digits and a moderate exponent, so that every parser reads it exactly.
     package static func isShort(_ number: Double) -> Bool {
         let (digits, exponent) = decimal(number.description)
-        return digits < 1_000_000_000_000_000 && exponent.magnitude <= 22
+        return digits < exactDigitsLimit && exponent.magnitude <= maxExactExponent
     }
 
-    private static let powersOfTen = (0...308).map { Double("1e\($0)") ?? 1 }
+    private static let powersOfTen = (0...maxExponent).map { Double("1e\($0)") ?? 1 }
 
     /// The double that `serde_json` reads from this text.
     private static func parsed(_ text: String) -> Double {
         let (digits, exponent) = decimal(text)
-        return (text.utf8.first == UInt8(ascii: "-") ? -1 : 1) * scaled(Double(digits), by: exponent)
+        let sign: Double = text.utf8.first == UInt8(ascii: "-") ? -1 : 1
+        return sign * scaled(Double(digits), by: exponent)
     }
 
     /// `number` times ten to the power of `exponent`, with the rounding errors of `serde_json`.
     private static func scaled(_ number: Double, by exponent: Int) -> Double {
-        if exponent < -308 { return scaled(number / 1e308, by: exponent + 308) }
-        if exponent > 308 { return scaled(number * 1e308, by: exponent - 308) }
+        if exponent < -maxExponent { return scaled(number / powersOfTen[maxExponent], by: exponent + maxExponent) }
+        if exponent > maxExponent { return scaled(number * powersOfTen[maxExponent], by: exponent - maxExponent) }
         return exponent < 0 ? number / powersOfTen[-exponent] : number * powersOfTen[exponent]
     }
 
@@ -81,17 +98,20 @@ package enum DoubleSpelling: Sendable, CaseIterable {
     /// A text that one pass of the parser reads as the number, preferably one that exact parsers also read so.
     private static func text(parsedAs number: Double) -> String? {
         if parsed(number.description) == number { return number.description }
-        let shortest = decimal(number.description).exponent
-        var texts: [String] = []
-        for exponent in (shortest - 19)...(shortest + 19) {
-            let middle = scaled(number.magnitude, by: -exponent).rounded()
-            for step in -2...2 {
-                guard let digits = UInt64(exactly: middle + Double(step) * max(1, middle.ulp)),
-                    scaled(Double(digits), by: exponent) == number.magnitude
-                else { continue }
-                texts.append("\(number < 0 ? "-" : "")\(digits)e\(exponent)")
-            }
+        let usualExponent = decimal(number.description).exponent
+        let exponents = (usualExponent - maxDigits)...(usualExponent + maxDigits)
+        let candidates = exponents.flatMap { texts(parsedAs: number, exponent: $0) }
+        return candidates.first { Double($0) == number } ?? candidates.first
+    }
+
+    /// The texts with this exponent that one pass of the parser reads as the number.
+    private static func texts(parsedAs number: Double, exponent: Int) -> [String] {
+        let sign = number < 0 ? "-" : ""
+        let idealDigits = scaled(number.magnitude, by: -exponent).rounded()
+        let spacing = max(1, idealDigits.ulp)
+        return (-maxDigitsDistance...maxDigitsDistance).compactMap { step in
+            guard let digits = UInt64(exactly: idealDigits + Double(step) * spacing) else { return nil }
+            return scaled(Double(digits), by: exponent) == number.magnitude ? "\(sign)\(digits)e\(exponent)" : nil
         }
-        return texts.first { Double($0) == number } ?? texts.first
     }
 }

@@ -12,6 +12,13 @@ extension ChatTask {
     /// Aborts a session update, because the conversation was deleted while the model was responding.
     private struct ConversationDeleted: Error {}
 
+    /// The outcome of adding a step to a session's conversation.
+    private enum Recording {
+        /// The step was added, and this many old messages were dropped to fit the session's size limit.
+        case recorded(droppedMessages: Int)
+        case conversationDeleted
+    }
+
     /// Sends the session's history and the new messages to the model, and then adds the messages and the reply to the
     /// history.
     func run(inSession id: String, _ inference: InferenceTasks, _ context: TaskContext) async throws -> Output {
@@ -36,15 +43,21 @@ extension ChatTask {
         let step = try await ConversationStep(request, after: history, budget: budget, taskID: context.id) { request in
             try await answer(request, inference, context)
         }
-        let trimmed = try await Self.record(step, in: session, sessionID: id, sessionExisted: stored != nil)
+        let recording = try await Self.record(step, in: session, sessionID: id, sessionExisted: stored != nil)
 
+        return Self.result(of: step, recording: recording, elapsed: elapsed)
+    }
+
+    private static func result(of step: ConversationStep, recording: Recording, elapsed: Duration) -> Output {
         var result = CompletionResult(step.answer, isChat: true, total: elapsed)
-        result.history = .init(
-            messages: step.sent.messages.count,
-            tokens: step.sent.tokens,
-            dropped: step.droppedMessages + (trimmed ?? 0),
-            deleted: trimmed == nil ? true : nil
-        )
+        let messages = step.sent.messages.count
+        let tokens = step.sent.tokens
+        switch recording {
+        case .recorded(let droppedMessages):
+            result.history = .init(messages: messages, tokens: tokens, dropped: step.droppedMessages + droppedMessages)
+        case .conversationDeleted:
+            result.history = .init(messages: messages, tokens: tokens, dropped: step.droppedMessages, deleted: true)
+        }
         return result
     }
 
@@ -58,19 +71,17 @@ extension ChatTask {
     }
 
     /// Adds the step to the session's conversation, and drops old messages until the session fits its size limit.
-    ///
-    /// - Returns: The number of messages that were dropped for that, or nil if the conversation has been deleted.
     private static func record(
         _ step: ConversationStep,
         in session: TaskSession,
         sessionID: String,
         sessionExisted: Bool
-    ) async throws -> Int? {
+    ) async throws -> Recording {
         // An update of a missing session starts from the default. No stored session is empty, so this marker reveals
         // one that was deleted in the meantime.
         let absent = StoredJSON([])
         let limit = StateOptions().maxDocumentBytes
-        var trimmed = 0
+        var droppedMessages = 0
         do {
             try await session.update(default: sessionExisted ? absent : emptyData) { data in
                 guard data != absent else { throw ConversationDeleted() }
@@ -81,13 +92,13 @@ extension ChatTask {
                 repeat {
                     data = data.setting(conversationKey, to: conversation.json)
                 } while data.bytes.count > limit && conversation.dropOlderHalf()
-                trimmed = count - conversation.messages.count
+                droppedMessages = count - conversation.messages.count
             }
-            return trimmed
+            return .recorded(droppedMessages: droppedMessages)
         } catch is ConversationDeleted {
-            return nil
+            return .conversationDeleted
         } catch let error as SharedStateError where error.kind == .missing {
-            return nil
+            return .conversationDeleted
         }
     }
 
@@ -100,7 +111,8 @@ extension ChatTask {
             return try Conversation(stored.forModel(name: conversationKey))
         } catch {
             throw InferenceError.invalid(
-                "the key \"\(conversationKey)\" of session \"\(id)\" is not a conversation (\(error)); remove it or use another session"
+                "the key \"\(conversationKey)\" of session \"\(id)\" is not a conversation (\(error)); "
+                    + "remove it or use another session"
             )
         }
     }

@@ -8,17 +8,24 @@ enum DocumentTasks<Kind: DocumentKind> {
     /// The name of the argument that holds the document's ID.
     private static var idName: String { "\(Kind.name)_id" }
 
+    private static var maxWatchSeconds: Double { 3600 }
+    private static var defaultWatchTimeout: Duration { .seconds(20) }
+
     static func register(in celery: Celery) {
         let store = Kind.store(celery)
 
-        register("create", ["data"], keywords: ["ttl"], in: celery) { id, document, arguments, _ in
+        register("create", positional: ["data"], keywords: ["ttl"], in: celery) { id, document, arguments, _ in
             let version = try await document.create(arguments.value("data"), ttl: arguments.expiry())
             return StateValues.written(id, version: version)
         }
 
         register("read", in: celery) { id, _, _, _ in try await read(id, from: store) }
 
-        register("write", ["data"], keywords: ["if_version", "ttl"], in: celery) { id, document, arguments, _ in
+        register("write", positional: ["data"], keywords: ["if_version", "ttl"], in: celery) {
+            id,
+            document,
+            arguments,
+            _ in
             let data = try arguments.value("data")
             let expectedVersion = try arguments.integer("if_version")
             let version = try await document.write(data, ifVersion: expectedVersion, ttl: arguments.expiry())
@@ -39,7 +46,7 @@ enum DocumentTasks<Kind: DocumentKind> {
                     "chard.\(Kind.name).watch would block the writes in its partition; send it to an ordinary queue"
                 )
             }
-            let timeout = try arguments.seconds("timeout", atMost: 3600) ?? .seconds(20)
+            let timeout = try arguments.seconds("timeout", atMost: maxWatchSeconds) ?? defaultWatchTimeout
             return try await watch(id, in: store, version: arguments.integer("version"), timeout: timeout)
         }
     }
@@ -47,7 +54,7 @@ enum DocumentTasks<Kind: DocumentKind> {
     /// Registers the task for one action. The ID comes from the task's arguments, or else from a message header.
     private static func register(
         _ action: String,
-        _ positional: [String] = [],
+        positional: [String] = [],
         keywords: [String] = [],
         in celery: Celery,
         _ body: @escaping @Sendable (_ id: String, TaskSession, StateArguments, TaskContext) async throws -> CeleryValue

@@ -10,8 +10,8 @@ final class StoreAvailability: AwaitedServers {
     /// exists by now.
     private static let recheckInterval = Duration.seconds(30)
 
-    /// Marks an awaited name that stands for a tenant instead of a server.
-    private static let tenantPrefix = "tenant "
+    /// The value of `patience` for a worker without shards.
+    private static let defaultPatience = Duration.seconds(30)
 
     /// How long a call may wait for a server or for a tenant's move.
     let patience: Duration
@@ -28,13 +28,35 @@ final class StoreAvailability: AwaitedServers {
         let recheckAt: ContinuousClock.Instant
     }
 
+    /// Why a call has failed, if waiting can help.
+    private enum Obstacle {
+        /// A circuit breaker has reported this outage.
+        case outage(ServerOutage)
+        /// Nothing watches the resource, so only a later call shows whether it is back.
+        case missing(AwaitedResource, cause: any Error)
+        case move
+    }
+
+    /// How this worker learns whether a resource is available.
+    private enum Tracking {
+        case watched(ServerHealth)
+        case missing(MissingServer)
+        case untracked
+    }
+
     private struct State {
         /// The circuit breakers of shards and vector stores, by their names.
         var servers: [String: ServerHealth] = [:]
-        var missing: [String: MissingServer] = [:]
+        var missing: [AwaitedResource: MissingServer] = [:]
         var delays = OutageDelays()
         /// Looks up the servers of the tenants that tasks wait for. It is opened when the first such task returns.
         var rows: TenantRows?
+
+        func tracking(of resource: AwaitedResource) -> Tracking {
+            if case .server(let name) = resource, let health = servers[name] { return .watched(health) }
+            if let server = missing[resource] { return .missing(server) }
+            return .untracked
+        }
     }
 
     init(_ layout: TenantLayout?, troubles: FailureTracker) {
@@ -55,7 +77,7 @@ final class StoreAvailability: AwaitedServers {
         self.layout = layout
         self.shards = shards
         self.report = report
-        patience = layout?.patience ?? .seconds(30)
+        patience = layout?.patience ?? Self.defaultPatience
         state.withLock { [shards] state in
             for shard in shards.values {
                 state.servers[shard.server.name] = shard.server
@@ -70,20 +92,60 @@ final class StoreAvailability: AwaitedServers {
         return watched
     }
 
-    /// Returns the outage behind an error, if waiting can end it. A server that the settings lack counts as an outage,
-    /// because a deploy fixes that.
-    func outage(behind error: any Error) -> ServerOutage? {
-        if let outage = error as? ServerOutage {
-            let isWatched = state.withLock { $0.servers[outage.server] != nil }
-            return isWatched ? outage : recordMissing(outage.server, cause: outage.cause)
-        }
+    func close() async {
+        await state.withLock { $0.rows }?.close()
+        for server in state.withLock({ Array($0.servers.values) }) { server.close() }
+        for shard in shards.values { await shard.close() }
+    }
 
-        switch (error as? TenantError, (error as? VectorError)?.kind) {
-        case (.unknownServer(let name, _)?, _): return recordMissing(ShardHealth.serverName(name), cause: error)
-        case (_, .layout?): return recordMissing("a new vector store", cause: error)
-        case (.beingMoved?, _), (_, .moving?): return ServerOutage(server: "a move", cause: error)
-        default: return nil
+    // MARK: When a call fails
+
+    /// Handles the error of a failed call, and returns the outage that its task should wait for.
+    ///
+    /// A server that the settings lack counts as an outage, because a deploy fixes that. It is recorded and reported
+    /// here, since it has no circuit breaker that would.
+    ///
+    /// - Returns: Nil if waiting cannot help.
+    func outage(behind error: any Error) -> ServerOutage? {
+        guard let obstacle = classify(error) else { return nil }
+        switch obstacle {
+        case .outage(let outage): return outage
+        case .missing(let resource, let cause): return recordMissing(resource, cause: cause)
+        case .move: return ServerOutage(server: AwaitedResource.move.name, cause: error)
         }
+    }
+
+    private func classify(_ error: any Error) -> Obstacle? {
+        switch error {
+        case let outage as ServerOutage:
+            let isWatched = state.withLock { $0.servers[outage.server] != nil }
+            return isWatched ? .outage(outage) : .missing(AwaitedResource(name: outage.server), cause: outage.cause)
+        case TenantError.unknownServer(let name, _):
+            return .missing(.server(ShardHealth.serverName(name)), cause: error)
+        case TenantError.beingMoved:
+            return .move
+        case let vectorError as VectorError:
+            switch vectorError.kind {
+            case .layout: return .missing(.newVectorStore, cause: error)
+            case .moving: return .move
+            default: return nil
+            }
+        default:
+            return nil
+        }
+    }
+
+    /// Records and reports that a server is missing, and returns the outage for the call that failed.
+    private func recordMissing(_ resource: AwaitedResource, cause: any Error) -> ServerOutage {
+        let outage = ServerOutage(server: resource.name, cause: cause, duration: Self.recheckInterval)
+        // Each error names a different tenant. Reporting only the first keeps the outage one problem in the log.
+        let firstOutage = state.withLock { state in
+            let firstOutage = state.missing[resource]?.outage ?? outage
+            state.missing[resource] = MissingServer(outage: firstOutage, recheckAt: .now + Self.recheckInterval)
+            return firstOutage
+        }
+        report(firstOutage)
+        return outage
     }
 
     /// Returns how long a task should wait in the broker because of an outage.
@@ -94,51 +156,51 @@ final class StoreAvailability: AwaitedServers {
     /// Returns the name that a waiting message carries. It names the tenant if there is one, because the tenant may
     /// move while the message waits, and otherwise the server.
     func awaitedName(of outage: ServerOutage) -> String {
-        outage.tenant.map { "\(Self.tenantPrefix)\($0)" } ?? outage.server
+        guard let tenant = outage.tenant else { return outage.server }
+        return AwaitedResource.tenant(tenant).name
     }
+
+    // MARK: When a waiting message returns
 
     /// Returns how much longer a message that waits for this name must wait, or nil if its task may start.
-    func delay(for server: String) async -> Duration? {
-        if server.hasPrefix(Self.tenantPrefix), let tenant = Int(server.dropFirst(Self.tenantPrefix.count)) {
-            return await rows?.outage(of: tenant).map(delay(after:))
+    func delay(for name: String) async -> Duration? {
+        let outage: ServerOutage?
+        switch AwaitedResource(name: name) {
+        case .tenant(let tenant):
+            outage = await openRows()?.outage(of: tenant)
+        case .server(let server) where isShard(server):
+            // The message does not name its tenant, so only running the task shows whether the tenant has moved.
+            outage = nil
+        case let resource:
+            outage = await recheck(resource)
         }
-
-        // A message that waits for a shard does not name its tenant, so only running the task shows whether the tenant
-        // has moved.
-        if shards.values.contains(where: { $0.server.name == server }) { return nil }
-
-        let (health, missing) = state.withLock { ($0.servers[server], $0.missing[server]) }
-        if let health { return await health.currentOutage().map(delay(after:)) }
-        guard let missing, .now < missing.recheckAt else { return nil }
-        report(missing.outage)
-        return delay(after: missing.outage)
+        return outage.map(delay(after:))
     }
 
-    func close() async {
-        await state.withLock { $0.rows }?.close()
-        for server in state.withLock({ Array($0.servers.values) }) { server.close() }
-        for shard in shards.values { await shard.close() }
+    private func isShard(_ server: String) -> Bool {
+        shards.values.contains { $0.server.name == server }
     }
 
-    private var rows: TenantRows? {
+    /// Probes a watched server, or reports again that one is missing. Returns the outage if it continues.
+    private func recheck(_ resource: AwaitedResource) async -> ServerOutage? {
+        switch state.withLock({ $0.tracking(of: resource) }) {
+        case .watched(let health):
+            return await health.currentOutage()
+        case .missing(let server) where .now < server.recheckAt:
+            report(server.outage)
+            return server.outage
+        case .missing, .untracked:
+            return nil
+        }
+    }
+
+    /// Opens the store of tenants' rows unless it is open. Returns nil for a worker without shards.
+    private func openRows() -> TenantRows? {
         state.withLock { state in
             if state.rows == nil, let layout {
                 state.rows = TenantRows(layout, pool: "waiting tasks", health: shards, logger: .errorsOnly)
             }
             return state.rows
         }
-    }
-
-    /// Records and reports that a server is missing, and returns the outage for the call that failed.
-    private func recordMissing(_ server: String, cause: any Error) -> ServerOutage {
-        let outage = ServerOutage(server: server, cause: cause, duration: Self.recheckInterval)
-        // Each error names a different tenant. Reporting only the first keeps the outage one problem in the log.
-        let firstOutage = state.withLock { state in
-            let firstOutage = state.missing[server]?.outage ?? outage
-            state.missing[server] = MissingServer(outage: firstOutage, recheckAt: .now + Self.recheckInterval)
-            return firstOutage
-        }
-        report(firstOutage)
-        return outage
     }
 }

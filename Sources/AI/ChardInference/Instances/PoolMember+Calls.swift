@@ -3,6 +3,9 @@ import ChardAIClients
 /// Calls to one instance of a model server. A call may take minutes to start responding, so it is cancelled if the
 /// instance fails its health checks.
 extension PoolMember: ModelServer {
+    /// The statuses of failures that a request may have caused. A stream that fails after it has begun has 200.
+    private static let ambiguousStatuses = [500, 200]
+
     var address: String { server.address }
 
     func models() async throws -> [String] { try await server.models() }
@@ -41,9 +44,10 @@ extension PoolMember: ModelServer {
         do {
             return try await server.complete(request, onPiece: onPiece)
         } catch let error as ModelServerError {
-            guard case .failed(let status, let message, _) = error, status == 500 || status == 200,
-                let control = request.control
-            else { throw error }
+            guard case .failed(let status, let message, _) = error, Self.ambiguousStatuses.contains(status) else {
+                throw error
+            }
+            guard let control = request.controlRequest else { throw error }
 
             let isHealthy = (try? await server.complete(control) { _ in }) != nil
             try Task.checkCancellation()

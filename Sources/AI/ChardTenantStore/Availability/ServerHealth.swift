@@ -23,6 +23,8 @@ package final class ServerHealth: Sendable {
         var lastResponse: ContinuousClock.Instant?
         /// The task that advances the server's state with each tick.
         var ticker: Task<Void, Never>?
+
+        var isDown: Bool { server.problem != nil }
     }
 
     package let name: String
@@ -54,15 +56,7 @@ package final class ServerHealth: Sendable {
         isFailure: (any Error) -> Bool,
         _ body: @escaping @Sendable () async throws -> Value
     ) async throws -> Value {
-        let (number, task) = try state.withLock { state in
-            if let outage = outage(state) { throw outage }
-            let task = Task { try await body() }
-            state.nextCall += 1
-            state.calls[state.nextCall] = { task.cancel() }
-            startTicker(&state)
-            return (state.nextCall, task)
-        }
-
+        let (number, task) = try startCall(body)
         let result = await withTaskCancellationHandler {
             await task.result
         } onCancel: {
@@ -73,14 +67,11 @@ package final class ServerHealth: Sendable {
         if case .failure(let error) = result {
             try Task.checkCancellation()
             // The caller was not cancelled, so the breaker has cancelled the call.
-            if task.isCancelled {
-                throw state.withLock { outage($0) } ?? outage("it did not respond")
-            }
-            if isFailure(error) {
-                throw await outageAfterProbe() ?? error
-            }
+            if task.isCancelled { throw outageOfCancelledCall() }
+            if isFailure(error) { throw await probeAndWait() ?? error }
         }
 
+        // Any other error came from the server, and so shows that it works.
         state.withLock { state in
             state.server.responded()
             state.lastResponse = .now
@@ -88,35 +79,57 @@ package final class ServerHealth: Sendable {
         return try result.get()
     }
 
+    /// Starts a call in a task that the breaker can cancel, or throws if the server is down.
+    private func startCall<Value: Sendable>(
+        _ body: @escaping @Sendable () async throws -> Value
+    ) throws -> (number: Int, task: Task<Value, any Error>) {
+        try state.withLock { state in
+            if let outage = outage(in: state) { throw outage }
+            let task = Task { try await body() }
+            state.nextCall += 1
+            state.calls[state.nextCall] = { task.cancel() }
+            startTicker(&state)
+            return (state.nextCall, task)
+        }
+    }
+
+    /// The error for a call that the breaker has cancelled. The server may have recovered since.
+    private func outageOfCancelledCall() -> ServerOutage {
+        state.withLock { outage(in: $0) }
+            ?? ServerOutage(server: name, cause: makeError("it did not respond"), mayBeSlow: true)
+    }
+
     /// Returns the server's outage, or nil if it works. The server is probed unless it is down or has just responded.
     package func currentOutage() async -> ServerOutage? {
-        let (ongoingOutage, lastResponse) = state.withLock { (outage($0), $0.lastResponse) }
+        let (ongoingOutage, lastResponse) = state.withLock { (outage(in: $0), $0.lastResponse) }
         if let ongoingOutage { return ongoingOutage }
         if let lastResponse, lastResponse.duration(to: .now) <= Self.responseValidity { return nil }
-        return await outageAfterProbe()
+        return await probeAndWait()
     }
 
     /// Stops watching the server.
     package func close() { state.withLock { $0.ticker }?.cancel() }
 
     /// Starts a probe unless one is running, and waits until it is clear whether the server is down.
-    private func outageAfterProbe() async -> ServerOutage? {
+    private func probeAndWait() async -> ServerOutage? {
         state.withLock { state in
-            if state.server.problem == nil, state.server.callFailed() { startProbe(state) }
+            if !state.isDown, state.server.callFailed() { startProbe(state) }
             startTicker(&state)
         }
-        while state.withLock({ $0.server.isProbing && $0.server.problem == nil }) {
+        while state.withLock({ $0.server.isProbing && !$0.isDown }) {
             guard (try? await Task.sleep(for: Self.probePollInterval)) != nil else { break }
         }
-        return state.withLock { outage($0) }
+        return state.withLock { outage(in: $0) }
     }
 
-    private func outage(_ state: State) -> ServerOutage? {
-        state.server.problem.map { outage($0, for: state.server.timeDown, mayBeSlow: state.server.isOnlySilent) }
-    }
-
-    private func outage(_ reason: String, for duration: Duration = .zero, mayBeSlow: Bool = true) -> ServerOutage {
-        ServerOutage(server: name, cause: makeError(reason), duration: duration, mayBeSlow: mayBeSlow)
+    private func outage(in state: State) -> ServerOutage? {
+        guard let problem = state.server.problem else { return nil }
+        return ServerOutage(
+            server: name,
+            cause: makeError(problem),
+            duration: state.server.timeDown,
+            mayBeSlow: state.server.isOnlySilent
+        )
     }
 
     private func startProbe(_ state: State) {
@@ -134,7 +147,7 @@ package final class ServerHealth: Sendable {
         guard state.ticker == nil else { return }
         state.ticker = Task.detached { [weak self] in
             while (try? await Task.sleep(for: ServerState.tick)) != nil {
-                guard self?.advance() == true else { return }
+                guard let self, advance() else { return }
             }
         }
     }
@@ -143,7 +156,7 @@ package final class ServerHealth: Sendable {
     private func advance() -> Bool {
         update { state in
             if state.server.advance(hasCalls: !state.calls.isEmpty) { startProbe(state) }
-            let isIdle = state.calls.isEmpty && !state.server.isProbing && state.server.problem == nil
+            let isIdle = state.calls.isEmpty && !state.server.isProbing && !state.isDown
             if isIdle { state.ticker = nil }
             return state.ticker != nil
         }
@@ -154,7 +167,7 @@ package final class ServerHealth: Sendable {
     private func update<Result: Sendable>(_ change: (inout State) -> Result) -> Result {
         let (result, ongoingOutage, cancellations) = state.withLock { state in
             let result = change(&state)
-            let ongoingOutage = outage(state)
+            let ongoingOutage = outage(in: state)
             let cancelsCalls = ongoingOutage != nil && state.server.isSilent
             return (result, ongoingOutage, cancelsCalls ? Array(state.calls.values) : [])
         }

@@ -4,9 +4,6 @@ import Synchronization
 
 /// The circuit breaker of one PostgreSQL server. All queues of a worker share it.
 package final class ShardHealth: Sendable {
-    /// PostgreSQL's error code `read_only_sql_transaction`.
-    private static let readOnlyState = "25006"
-
     package let server: ServerHealth
     private let name: String
     private let probe: Probe
@@ -34,7 +31,7 @@ package final class ShardHealth: Sendable {
     func call<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
         do {
             return try await server.call(isFailure: isFailure, body)
-        } catch let error as PostgresError where error.sqlState == Self.readOnlyState {
+        } catch let error as PostgresError where error.sqlState == SQLState.readOnlyTransaction {
             // The server is read-only, so only this write must wait.
             let cause = TenantError.unavailable(server: name, reason: "it is read-only")
             throw ServerOutage(server: "the primary of \(server.name)", cause: cause)
@@ -53,6 +50,12 @@ package final class ShardHealth: Sendable {
 
     /// Checks the server with a trivial query. It has its own connection, because busy tasks may hold all others.
     private final class Probe: Sendable {
+        /// The limit for each step of a probe: getting the connection, connecting, and the query.
+        private static let timeout = Duration.seconds(10)
+        private static let taskPoolTimeout = Duration.seconds(2)
+        /// How long the probe's connection stays open after a probe.
+        private static let idleTimeout = Duration.seconds(5)
+
         let taskPools = Mutex<[PostgresPool]>([])
         private let url: PostgresURL
         private let openedPool = Mutex<PostgresPool?>(nil)
@@ -68,11 +71,16 @@ package final class ShardHealth: Sendable {
                 _ = try await ownPool.query("SELECT 1")
                 return nil
             } catch {
-                for pool in taskPools.withLock({ $0 }) where triesAllPools {
-                    if (try? await pool.query("SELECT 1", timeout: .seconds(2))) != nil { return nil }
-                }
+                if triesAllPools, await respondsInTaskPool() { return nil }
                 return error.message
             }
+        }
+
+        private func respondsInTaskPool() async -> Bool {
+            for pool in taskPools.withLock({ $0 }) {
+                if (try? await pool.query("SELECT 1", timeout: Self.taskPoolTimeout)) != nil { return true }
+            }
+            return false
         }
 
         func close() async { await openedPool.withLock { $0 }?.close() }
@@ -83,12 +91,12 @@ package final class ShardHealth: Sendable {
                 if let openedPool { return openedPool }
                 var options = PostgresPoolOptions(
                     size: 1,
-                    acquireTimeout: .seconds(10),
-                    connectTimeout: .seconds(10),
-                    statementTimeout: .seconds(10),
+                    acquireTimeout: Self.timeout,
+                    connectTimeout: Self.timeout,
+                    statementTimeout: Self.timeout,
                     settings: ["application_name": "chard probe"]
                 )
-                options.idleTimeout = .seconds(5)
+                options.idleTimeout = Self.idleTimeout
                 let silent = Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
                 let pool = PostgresPool(url, options: options, logger: silent)
                 openedPool = pool

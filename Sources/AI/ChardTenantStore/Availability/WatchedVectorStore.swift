@@ -87,6 +87,7 @@ package struct WatchedVectorStore: VectorStore {
     }
 
     private static func mayBeOutage(_ error: any Error) -> Bool {
-        (error as? VectorError)?.isRetriable == true
+        guard let error = error as? VectorError else { return false }
+        return error.isRetriable
     }
 }

@@ -42,32 +42,42 @@ struct MoveComparison: Sendable {
         var pageSize = Self.firstPageSize
         // Where the current tenant ended when the comparison reached it. Later rows are in the log of changes, and
         // following them here might never end.
-        var tenantEnd = RowKey(tenant: -1, id: .max)
+        var tenantEnd: RowKey?
 
         while start.tenant <= span.range.last {
             let remainingTenants = TenantRange(clamping: start.tenant, span.range.last)
             let targetSpan = try await target.spans(of: remainingTenants).span(of: start.tenant)
             let (sourceRows, targetRows) = try await pages(of: span, and: targetSpan, from: start, limit: pageSize)
 
-            // A full page may have more rows after it, so both pages are only comparable up to the first such end.
-            let fullPageEnds = [sourceRows, targetRows].filter { $0.count == pageSize }.compactMap { $0.last?.key }
-            let end = fullPageEnds.min() ?? RowKey(tenant: targetSpan.range.last, id: .max)
+            let spanEnd = RowKey(tenant: targetSpan.range.last, id: .max)
+            let end = Self.firstEnd(ofFullPages: [sourceRows, targetRows], size: pageSize) ?? spanEnd
             let differences = Self.differences(
                 source: sourceRows.prefix { $0.key <= end },
                 target: targetRows.prefix { $0.key <= end }
             )
 
-            if end.id < .max, tenantEnd.tenant != end.tenant {
-                let sourceID = try await lastID(of: end.tenant, in: span.table, on: source)
-                let targetID = try await lastID(of: end.tenant, in: targetSpan.table, on: target)
-                tenantEnd = RowKey(tenant: end.tenant, id: max(sourceID, targetID))
+            let endsWithinTenant = end.id < .max
+            if endsWithinTenant, tenantEnd?.tenant != end.tenant {
+                tenantEnd = try await lastKey(of: end.tenant, sourceSpan: span, targetSpan: targetSpan)
             }
-            let isTenantDone = end.tenant == tenantEnd.tenant && end >= tenantEnd
-            start = isTenantDone ? RowKey(tenant: end.tenant + 1, id: .min) : end.next
+            start = Self.nextStart(after: end, tenantEnd: tenantEnd)
 
             try await handle(differences, start)
             pageSize = Self.pageSize(after: sourceRows)
         }
+    }
+
+    /// A full page may have more rows after it, so two pages are only comparable up to the first such end.
+    ///
+    /// - Returns: Nil if no page is full.
+    private static func firstEnd(ofFullPages pages: [[Fingerprint]], size: Int) -> RowKey? {
+        pages.filter { $0.count == size }.compactMap { $0.last?.key }.min()
+    }
+
+    /// The key at which the next page starts. Rows that were added after `tenantEnd` are skipped.
+    private static func nextStart(after end: RowKey, tenantEnd: RowKey?) -> RowKey {
+        guard let tenantEnd, end.tenant == tenantEnd.tenant, end >= tenantEnd else { return end.next }
+        return RowKey(tenant: end.tenant + 1, id: .min)
     }
 
     /// Chooses the next page's number of rows from the average size of the previous page's rows.
@@ -105,6 +115,13 @@ struct MoveComparison: Sendable {
             limit: limit
         )
         return (try await sourceRows, targetRows)
+    }
+
+    /// Returns the tenant's highest key on either server.
+    private func lastKey(of tenant: Int, sourceSpan: TenantSpan, targetSpan: TenantSpan) async throws -> RowKey {
+        let sourceID = try await lastID(of: tenant, in: sourceSpan.table, on: source)
+        let targetID = try await lastID(of: tenant, in: targetSpan.table, on: target)
+        return RowKey(tenant: tenant, id: max(sourceID, targetID))
     }
 
     private func lastID(of tenant: Int, in table: String?, on server: MoveServer) async throws -> Int {

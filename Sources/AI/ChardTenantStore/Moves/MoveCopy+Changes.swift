@@ -3,6 +3,8 @@ import ChardSharding
 
 /// Follows the source's log of changed `agent_data` rows, which the triggers of `MoveWatch` fill.
 extension MoveCopy {
+    private static let changesPerPage = 5_000
+
     /// Empties the log. A full comparison must follow, because the logged changes are lost.
     func forgetChanges() async throws {
         _ = try await source.pool.query(
@@ -37,7 +39,8 @@ extension MoveCopy {
             let entries = try await source.lookUp(
                 """
                 SELECT tenant_id, id, number FROM chard.changes
-                WHERE (tenant_id, id) >= ($1, $2) AND tenant_id <= $3 AND number <= $4 ORDER BY 1, 2 LIMIT 5000
+                WHERE (tenant_id, id) >= ($1, $2) AND tenant_id <= $3 AND number <= $4 \
+                ORDER BY 1, 2 LIMIT \(Self.changesPerPage)
                 """,
                 [.int(start.tenant), .int(start.id), .int(range.last), .int(newestNumber)]
             )

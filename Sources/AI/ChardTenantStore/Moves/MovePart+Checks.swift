@@ -29,14 +29,23 @@ extension MovePart {
         try await source.checkDependents(range)
 
         let spans = try await source.spans(of: range).filter { $0.table != nil }
-        let verifiedStamps = try await keepVerified(spans.compactMap(\.stamp))
-        let unverifiedSpans = spans.filter { span in verifiedStamps?.contains(span.stamp ?? "") != true }
-        if verifiedStamps != nil, unverifiedSpans.isEmpty { return }
+        let unverifiedSpans: [TenantSpan]
+        if let verifiedStamps = try await pruneVerifiedPartitions(keeping: spans.compactMap(\.stamp)) {
+            unverifiedSpans = spans.filter { !verifiedStamps.contains($0.stamp ?? "") }
+            if unverifiedSpans.isEmpty { return }
+        } else {
+            // The source's schema is too old to record what was verified.
+            unverifiedSpans = spans
+        }
+        try await checkTargetHasRows(of: unverifiedSpans)
+    }
 
+    /// Throws if a row that the source has in these spans is different or missing on the target.
+    private func checkTargetHasRows(of spans: [TenantSpan]) async throws {
         try await MoveWatch(server: source).update(for: range, within: patience)
         let columns = try await MoveColumns(from: source, to: target, range)
         let comparison = MoveComparison(source: source, target: target, columns: columns)
-        for span in unverifiedSpans {
+        for span in spans {
             try await comparison.run(span) { differences, _ in
                 guard let row = differences.first(where: { $0.bytes != nil }), let table = span.table else { return }
                 throw TenantError.conflict(
@@ -51,7 +60,7 @@ extension MovePart {
     /// Forgets the verified partitions that have changed since the switch, and returns the stamps of the others.
     ///
     /// - Returns: Nil if the source has no table of verified partitions.
-    private func keepVerified(_ stamps: [String]) async throws -> Set<String>? {
+    private func pruneVerifiedPartitions(keeping stamps: [String]) async throws -> Set<String>? {
         do {
             let rows = try await source.pool.pipeline([
                 PostgresStatement(

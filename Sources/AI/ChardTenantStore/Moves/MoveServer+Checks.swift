@@ -38,7 +38,8 @@ extension MoveServer {
         let majorVersion = try row.int("major")
         guard majorVersion >= Self.minPostgresVersion else {
             throw TenantError.conflict(
-                "server \(name) runs PostgreSQL \(majorVersion); upgrade it to 14 or later for moves"
+                "server \(name) runs PostgreSQL \(majorVersion); "
+                    + "upgrade it to \(Self.minPostgresVersion) or later for moves"
             )
         }
     }
@@ -46,7 +47,10 @@ extension MoveServer {
     /// Checks that deleting the moved rows affects no other table.
     func checkDependents(_ range: TenantRange) async throws {
         try await checkTables(range)
+        try await checkAgentDataDependents(range)
+    }
 
+    private func checkAgentDataDependents(_ range: TenantRange) async throws {
         // Finds a foreign key to agent_data, or a user's trigger that fires on DELETE (bit 8 of tgtype).
         let rows = try await pool.query(
             """
@@ -107,8 +111,8 @@ extension MoveServer {
             + "\(table) WHERE tenant_id BETWEEN \(range.first) AND \(range.last)), and run the command again"
     }
 
-    /// The error for a lock that the move did not get. It names the oldest transaction that may hold it.
-    func blocked(_ range: TenantRange) async throws -> TenantError {
+    /// Returns the error for a lock that the move did not get. It names the oldest transaction that may hold it.
+    func lookUpLockError(for range: TenantRange) async throws -> TenantError {
         let rows = try await pool.query(
             """
             SELECT a.pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)

@@ -16,6 +16,12 @@ struct MoveSwitch {
     private static var maxRounds: Int { 8 }
     /// How often writes are paused before the move fails.
     private static var maxAttempts: Int { 5 }
+    /// How long writes resume between two attempts.
+    private static var retryDelay: Duration { .seconds(1) }
+    /// How long a pause waits for the transactions that were writing when it began.
+    private static var writersTimeout: Duration { .seconds(10) }
+    /// How long before the fence expires the copying must end, so that there is time left to switch.
+    private static var switchSeconds: Int { 3 }
 
     private let copy: MoveCopy
     private let tables: TablesMove
@@ -49,7 +55,7 @@ struct MoveSwitch {
 
         var failure = TenantError.moveFailed(range, reason: "the write pause did not complete")
         for attempt in 0..<Self.maxAttempts {
-            if attempt > 0 { try await Task.sleep(for: .seconds(1)) }
+            if attempt > 0 { try await Task.sleep(for: Self.retryDelay) }
             try await catchUp()
 
             let pauseStart = ContinuousClock.now
@@ -79,31 +85,38 @@ struct MoveSwitch {
         try await copyAndVerify()
     }
 
-    /// Makes two passes over each unverified span of `agent_data`. The first copies its rows, and the second checks
-    /// them.
+    /// Makes two passes over each unverified span of `agent_data`, and resumes the one that was interrupted.
     private mutating func copyAndVerify() async throws {
         let comparison = MoveComparison(source: source, target: target, columns: copy.columns)
         for span in try await watchedSpans(on: source) where !progress.isVerified(span) {
-            if progress.spans[span.key]?.pass != .comparing {
-                try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
-                    try await copy.copy(differences)
-                    try await advance(span, to: .init(pass: .copying, next: next))
-                }
-                try await advance(span, to: .init(pass: .comparing))
-            }
-
-            try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
-                try await checkAreChanges(differences)
-                try await advance(span, to: .init(pass: .comparing, next: next))
-            }
-            try await advance(span, to: .init(pass: .verified))
+            let isCopied = progress.spans[span.key]?.pass == .comparing
+            if !isCopied { try await copyRows(of: span, using: comparison) }
+            try await verifyRows(of: span, using: comparison)
         }
-        progress.filled.formUnion(try await watchedSpans(on: target).compactMap(\.stamp))
+        progress.filled.formUnion(try await targetStamps(of: range))
+    }
+
+    /// The first pass, which copies the rows that differ.
+    private mutating func copyRows(of span: TenantSpan, using comparison: MoveComparison) async throws {
+        try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
+            try await copy.copy(differences)
+            try await advance(span, to: .init(pass: .copying, next: next))
+        }
+        try await advance(span, to: .init(pass: .comparing))
+    }
+
+    /// The second pass, which checks that only rows that have changed since the first still differ.
+    private mutating func verifyRows(of span: TenantSpan, using comparison: MoveComparison) async throws {
+        try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
+            try await checkAreChanges(differences)
+            try await advance(span, to: .init(pass: .comparing, next: next))
+        }
+        try await advance(span, to: .init(pass: .verified))
     }
 
     /// Saves how far a span has got, so that an interrupted move can resume there.
     private mutating func advance(_ span: TenantSpan, to position: MoveProgress.Position) async throws {
-        progress.filled.formUnion(try await watchedSpans(on: target, of: span.range).compactMap(\.stamp))
+        progress.filled.formUnion(try await targetStamps(of: span.range))
         progress.spans[span.key] = position
         try await progress.save(part, token: copy.token)
     }
@@ -129,6 +142,11 @@ struct MoveSwitch {
         )
     }
 
+    /// Returns the stamps of the target's partitions for these tenants.
+    private func targetStamps(of tenants: TenantRange) async throws -> [String] {
+        try await watchedSpans(on: target, of: tenants).compactMap(\.stamp)
+    }
+
     /// Pauses writes, and tries to switch the range.
     ///
     /// The fence stops workers. The advisory lock stops all other programs, at the triggers of `MoveWatch`.
@@ -139,10 +157,9 @@ struct MoveSwitch {
         )
         guard try fenced[0].bool(0) else { throw part.takenOver }
 
-        // The switch must happen before the fence expires, so the copying ends a little earlier.
-        let deadline = ContinuousClock.now + .seconds(TenantMove.fenceSeconds - 3)
-        guard try await source.waitForWriters(of: range, within: .seconds(10)) else {
-            return .postponed(try await source.blocked(range))
+        let deadline = ContinuousClock.now + .seconds(TenantMove.fenceSeconds - Self.switchSeconds)
+        guard try await source.waitForWriters(of: range, within: Self.writersTimeout) else {
+            return .postponed(try await source.lookUpLockError(for: range))
         }
 
         do {
@@ -159,7 +176,7 @@ struct MoveSwitch {
                 return try await finish(on: connection, until: deadline)
             }
         } catch let error as PostgresError where error.isLockFailure {
-            return .postponed(try await source.blocked(range))
+            return .postponed(try await source.lookUpLockError(for: range))
         }
     }
 
@@ -179,16 +196,10 @@ struct MoveSwitch {
         guard spans.allSatisfy(progress.isVerified) else {
             return .postponed(.moveFailed(range, reason: "the partitions on server \(source.name) kept changing"))
         }
-        guard progress.filled.isSubset(of: try await watchedSpans(on: target).compactMap(\.stamp)),
-            try await MoveColumns(from: source, to: target, range) == copy.columns
-        else {
-            throw TenantError.moveFailed(range, reason: "agent_data was altered or truncated during the copy")
-        }
-        try await tables.checkIsUnchanged(since: progress)
-        try await source.checkDependents(range)
+        try await checkCopyIsStillValid()
 
         guard try await advanceIDs(), try await tables.advanceSequences() else {
-            return .postponed(try await target.blocked(range))
+            return .postponed(try await target.lookUpLockError(for: range))
         }
 
         let hasSwitched = try await connection.query("SELECT chard.move_switch($1, $2)", moveIdentity)[0].bool(0)
@@ -198,6 +209,15 @@ struct MoveSwitch {
             [.text(part.record.id), .text(spans.compactMap(\.stamp).joined(separator: ","))]
         )
         return .switched
+    }
+
+    /// Throws if a table was altered or truncated since it was copied, or if deleting the source's rows is unsafe.
+    private func checkCopyIsStillValid() async throws {
+        let altered = TenantError.moveFailed(range, reason: "agent_data was altered or truncated during the copy")
+        guard progress.filled.isSubset(of: try await targetStamps(of: range)) else { throw altered }
+        guard try await MoveColumns(from: source, to: target, range) == copy.columns else { throw altered }
+        try await tables.checkIsUnchanged(since: progress)
+        try await source.checkDependents(range)
     }
 
     /// Makes the target's new IDs follow those that came with the range.

@@ -45,7 +45,7 @@ struct MoveWatch: Sendable {
                     try await connection.script(Self.createObjects + Self.createTriggers)
                 }
             } catch let error as PostgresError where error.isLockFailure {
-                guard ContinuousClock.now < deadline else { throw try await server.blocked(range) }
+                guard ContinuousClock.now < deadline else { throw try await server.lookUpLockError(for: range) }
                 try await Task.sleep(for: .milliseconds(2 * lockMilliseconds))
                 lockMilliseconds = min(Self.maxLockMilliseconds, 2 * lockMilliseconds)
             }

@@ -11,8 +11,8 @@ struct TableCopy: Sendable {
     /// Fingerprints by the bytes of their rows' keys, because `String` treats different encodings of a letter as equal.
     private typealias Fingerprints = [[UInt8]: Fingerprint]
 
-    /// PostgreSQL's error codes `unique_violation` and `exclusion_violation`.
-    private static let conflictStates: [String?] = ["23505", "23P01"]
+    /// The errors of a row whose unique value another row still has.
+    private static let conflictStates: [String?] = [SQLState.uniqueViolation, SQLState.exclusionViolation]
 
     static let pageSize = 2_000
 

@@ -12,6 +12,22 @@ struct TablesMove: Sendable {
         var pass = 0
         /// The last key that the current pass has handled, or nil at its start.
         var lastKey: String?
+
+        /// Moves past a page of keys. A page that is not full ends the pass.
+        fileprivate mutating func advance(past keys: [String]) {
+            if keys.count == TableCopy.pageSize {
+                lastKey = keys.last
+            } else {
+                lastKey = nil
+                pass += 1
+            }
+        }
+    }
+
+    /// One visit to all rows that a server has in a table.
+    private struct Pass {
+        let tableCopy: TableCopy
+        let server: MoveServer
     }
 
     /// How many rows a pass may visit beyond twice the table's initial size, before the table counts as growing too
@@ -37,28 +53,38 @@ struct TablesMove: Sendable {
     /// Copies all rows, and then compares all that the target has.
     func copyAndVerify(_ progress: inout MoveProgress) async throws {
         var position = if let stored = progress.tables { stored } else { try await start() }
-        while position.pass < 2 * copies.count {
-            let tableCopy = copies[position.pass / 2]
-            let table = tableCopy.table
-            let server = position.pass.isMultiple(of: 2) ? copy.source : copy.target
-            // New rows may keep arriving ahead of the pass, so its length is limited.
-            var remainingRows = try await 2 * count(table, on: server) + Self.growthAllowance
-
-            repeat {
-                let page = table.page(of: copy.range, after: position.lastKey, limit: TableCopy.pageSize)
-                let keys = try await server.scan(page.sql, page.parameters).map { try $0.text(0) }
-                if !keys.isEmpty { _ = try await tableCopy.reconcile(keys) }
-
-                position.lastKey = keys.count == TableCopy.pageSize ? keys.last : nil
-                if position.lastKey == nil { position.pass += 1 }
-                progress.tables = position
-                try await progress.save(copy.part, token: copy.token)
-
-                remainingRows -= keys.count
-                guard remainingRows > 0 else { throw growthError(table) }
-            } while position.lastKey != nil
+        let passes = copies.flatMap {
+            [Pass(tableCopy: $0, server: copy.source), Pass(tableCopy: $0, server: copy.target)]
+        }
+        while position.pass < passes.count {
+            position = try await run(passes[position.pass], from: position, savingTo: &progress)
         }
         progress.tables = position
+    }
+
+    /// Runs the rest of a pass, and saves the progress after each page.
+    ///
+    /// - Returns: The position at the start of the next pass.
+    private func run(_ pass: Pass, from start: Progress, savingTo progress: inout MoveProgress) async throws -> Progress
+    {
+        let table = pass.tableCopy.table
+        // New rows may keep arriving ahead of the pass, so its length is limited.
+        var remainingRows = try await 2 * count(table, on: pass.server) + Self.growthAllowance
+        var position = start
+
+        repeat {
+            let page = table.page(of: copy.range, after: position.lastKey, limit: TableCopy.pageSize)
+            let keys = try await pass.server.scan(page.sql, page.parameters).map { try $0.text(0) }
+            if !keys.isEmpty { _ = try await pass.tableCopy.reconcile(keys) }
+
+            position.advance(past: keys)
+            progress.tables = position
+            try await progress.save(copy.part, token: copy.token)
+
+            remainingRows -= keys.count
+            guard remainingRows > 0 else { throw growthError(table) }
+        } while position.pass == start.pass
+        return position
     }
 
     /// Copies the logged changes of all tables, and returns their number.
@@ -87,7 +113,7 @@ struct TablesMove: Sendable {
     /// Throws if a table has been migrated or truncated since the copy began.
     func checkIsUnchanged(since progress: MoveProgress) async throws {
         let current = try await MoveTables(from: copy.source, to: copy.target, copy.range)
-        guard current == definitions, try await stamp() == progress.tables?.stamp else { throw alteredError }
+        guard current == definitions, try await readStamp() == progress.tables?.stamp else { throw alteredError }
     }
 
     /// Advances the target's sequences. Returns false if one was locked.
@@ -96,12 +122,12 @@ struct TablesMove: Sendable {
     }
 
     private func start() async throws -> Progress {
-        let progress = Progress(stamp: try await stamp())
+        let progress = Progress(stamp: try await readStamp())
         for table in copies { try await table.forgetChanges() }
         return progress
     }
 
-    private func stamp() async throws -> String {
+    private func readStamp() async throws -> String {
         guard let stamp = try await definitions.stamp(on: copy.source, copy.target) else { throw alteredError }
         return stamp
     }

@@ -15,7 +15,7 @@ struct AppMigrator: Sendable {
 
     /// Throws if the files contradict those that the server has applied.
     func check() async throws {
-        _ = try await server.pool.withConnection { try await next(on: $0)?.number }
+        _ = try await server.pool.withConnection { try await checkedNextFile(on: $0)?.number }
     }
 
     /// Applies the next file, and tries again if its tables are locked.
@@ -24,23 +24,23 @@ struct AppMigrator: Sendable {
     func applyNext() async throws -> String? {
         for attempt in 1..<Self.maxAttempts {
             do {
-                return try await applyNext(attempt: attempt)
+                return try await makeAttempt(attempt)
             } catch let error as PostgresError where error.isLockFailure {
                 try await Task.sleep(for: .seconds(Self.lockSeconds))
             }
         }
-        return try await applyNext(attempt: Self.maxAttempts)
+        return try await makeAttempt(Self.maxAttempts)
     }
 
     /// Makes one attempt to apply the next file. Later attempts block named transactions, which lock the tables in any
     /// order and so can deadlock with the file.
-    private func applyNext(attempt: Int) async throws -> String? {
+    private func makeAttempt(_ attempt: Int) async throws -> String? {
         try await server.pool.transaction(begin: PostgresTransaction.beginWrite) { connection in
             _ = try await connection.query(
                 "SELECT pg_advisory_xact_lock(\(AdvisoryLock.migrations), 0)",
                 timeout: Self.timeout
             )
-            guard let (number, file) = try await next(on: connection) else { return nil }
+            guard let (number, file) = try await checkedNextFile(on: connection) else { return nil }
 
             do {
                 try await connection.script(Self.limitLocks)
@@ -50,10 +50,10 @@ struct AppMigrator: Sendable {
                 guard attempt == Self.maxAttempts else { throw error }
                 throw failure(
                     of: file,
-                    "other transactions kept its tables locked; end them, and run the command again"
+                    reason: "other transactions kept its tables locked; end them, and run the command again"
                 )
             } catch let error as PostgresError where error.sqlState != nil {
-                throw failure(of: file, Self.explain(error, in: file))
+                throw failure(of: file, reason: Self.explain(error, in: file))
             }
             return file.record.name
         }
@@ -61,7 +61,9 @@ struct AppMigrator: Sendable {
 
     /// Returns the first file that the server has not applied, or nil. A server may have more files than the folder, as
     /// after a rollback of the app.
-    private func next(on connection: PostgresConnection) async throws -> (number: Int, file: AppMigration)? {
+    ///
+    /// - Throws: If the files contradict the applied ones, or if a move keeps the next one from being applied.
+    private func checkedNextFile(on connection: PostgresConnection) async throws -> (number: Int, file: AppMigration)? {
         let applied = try await AppMigration.applied(on: connection)
         try checkFiles(match: applied)
         guard applied.count < files.count else { return nil }
@@ -119,11 +121,13 @@ struct AppMigrator: Sendable {
         )
 
         try await AppRelations.register(except: existingRelations, on: connection)
-        if let problem = try await AppTableRules.firstProblem(on: connection) { throw failure(of: file, problem) }
+        if let problem = try await AppTableRules.firstProblem(on: connection) {
+            throw failure(of: file, reason: problem)
+        }
         try await connection.script(AppRelations.isolate, timeout: Self.timeout)
     }
 
-    private func failure(of file: AppMigration, _ reason: String) -> TenantError {
+    private func failure(of file: AppMigration, reason: String) -> TenantError {
         .conflict("the migration \(file.record.name) was not applied to server \(server.name): \(reason)")
     }
 
@@ -138,8 +142,9 @@ struct AppMigrator: Sendable {
             let line = 1 + file.sql.unicodeScalars.prefix(offset).count { $0 == "\n" }
             parts[0] = "line \(line): \(error.message)"
         }
-        // The state 42830 means an invalid foreign key.
-        if error.sqlState == "42830" { parts.append("include tenant_id on both sides of the foreign key") }
+        if error.sqlState == SQLState.invalidForeignKey {
+            parts.append("include tenant_id on both sides of the foreign key")
+        }
         return parts.joined(separator: "; ")
     }
 }

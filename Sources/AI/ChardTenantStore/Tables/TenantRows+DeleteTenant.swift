@@ -39,7 +39,7 @@ extension TenantRows {
             guard rows.isEmpty else {
                 throw deletionError(
                     tenant,
-                    "\(table) kept rows; check for a trigger that skips deletes, or a task that still writes"
+                    reason: "\(table) kept rows; check for a trigger that skips deletes, or a task that still writes"
                 )
             }
         }
@@ -68,13 +68,14 @@ extension TenantRows {
             return try await connection.pipeline(statements, timeout: passTimeout)[1][0].int(0)
         } catch {
             // A trigger has raised an error, or has changed a row that the statement deletes.
-            guard error.sqlState == "P0001" || error.sqlState == "27000" else { throw error }
+            let triggerStates = [SQLState.raiseException, SQLState.triggeredDataChangeViolation]
+            guard let state = error.sqlState, triggerStates.contains(state) else { throw error }
             let reason = [error.message, error.hint].compactMap(\.self).joined(separator: "; ")
-            throw deletionError(tenant, "a trigger prevents it: \(reason)")
+            throw deletionError(tenant, reason: "a trigger prevents it: \(reason)")
         }
     }
 
-    private static func deletionError(_ tenant: Int, _ reason: String) -> TenantError {
+    private static func deletionError(_ tenant: Int, reason: String) -> TenantError {
         .conflict("the rows of tenant \(tenant) were not deleted, because \(reason)")
     }
 }

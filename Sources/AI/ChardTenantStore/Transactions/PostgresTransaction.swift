@@ -30,7 +30,7 @@ final class PostgresTransaction: RowTransaction {
         _ = try await connection.pipeline([
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", TenantWrite.setTenant(tenant), check,
         ])
-        let value = try await run(body)
+        let value = try await runBody(body)
         // A snapshot does not keep the partitions of agent_data, which a move drops. So the tenant is checked again.
         _ = try await connection.pipeline(["COMMIT AND CHAIN", TenantWrite.setTenant(tenant), check, "COMMIT"])
         return value
@@ -44,12 +44,23 @@ final class PostgresTransaction: RowTransaction {
         let beginReplies = try await connection.pipeline([
             PostgresStatement(Self.beginWrite), TenantWrite.setTenant(tenant), claim,
         ])
-        guard beginReplies[2].affected == 1 else {
-            let stored = PostgresStatement("SELECT result FROM chard.transactions WHERE id = $1", [id])
-            return try await connection.pipeline([stored, .waitForReplicas, "COMMIT"])[0].first?.nullableText(0)
-        }
+        let isClaimed = beginReplies[2].affected == 1
+        guard isClaimed else { return try await readResultAndCommit(of: id) }
 
-        let result = try await run(body)
+        let result = try await runBody(body)
+        try await commit(result: result, of: id)
+        return result
+    }
+
+    /// Ends a transaction whose record already exists, and returns the result that is stored in it.
+    private func readResultAndCommit(of id: PostgresValue) async throws -> String? {
+        let select = PostgresStatement("SELECT result FROM chard.transactions WHERE id = $1", [id])
+        let replies = try await connection.pipeline([select, .waitForReplicas, "COMMIT"])
+        return try replies[0].first?.nullableText(0)
+    }
+
+    /// Stores the result in the transaction's record, and commits.
+    private func commit(result: String?, of id: PostgresValue) async throws {
         var statements: [PostgresStatement] = []
         if let result {
             statements.append(
@@ -60,7 +71,6 @@ final class PostgresTransaction: RowTransaction {
 
         // PostgreSQL rolls back instead if the body has left a statement running that has failed since.
         guard commitReplies.last?.command == "COMMIT" else { throw failure.withLock { $0 } ?? CancellationError() }
-        return result
     }
 
     func run(_ operation: KeyedOperation) async throws -> [KeyedRow] {
@@ -68,6 +78,7 @@ final class PostgresTransaction: RowTransaction {
         let statement = operation.statement(tenant: tenant, locks: writes)
         while true {
             let rows = try KeyedOperation.rows(await send([statement])[0])
+            // A writing transaction locks what it reads, even a missing row. If that row appears meanwhile, it is read.
             guard writes, rows.isEmpty, case .get(let key) = operation else { return rows }
             if try await lockAbsent(key) { return [] }
         }
@@ -95,7 +106,7 @@ final class PostgresTransaction: RowTransaction {
     ///
     /// The body may replace an error in its own SQL with another error. Any other failure of a statement takes
     /// precedence, because it decides whether the transaction is repeated.
-    private func run<Value>(_ body: (any RowTransaction) async throws -> Value) async throws -> Value {
+    private func runBody<Value>(_ body: (any RowTransaction) async throws -> Value) async throws -> Value {
         let value: Value
         do {
             value = try await body(self)
@@ -130,16 +141,15 @@ final class PostgresTransaction: RowTransaction {
         if error.kind == .timeout, !isCommit { return TenantError.slowStatement(server: server, reason: error.message) }
 
         switch error.sqlState {
-        case "25006" where !writes:
-            // The statement writes in a read-only transaction.
+        case SQLState.readOnlyTransaction where !writes:
             return TenantError.readOnly
-        case "42P01", "42703", "42883":
-            // A table, column or function is undefined.
+        case SQLState.undefinedTable, SQLState.undefinedColumn, SQLState.undefinedFunction:
             let reason = [error.message, error.hint].compactMap(\.self).joined(separator: "; ")
             return TenantError.missingObject(server: server, reason: reason)
-        case "42P10" where error.message.contains("ON CONFLICT"):
+        case SQLState.invalidColumnReference where error.message.contains("ON CONFLICT"):
             // No unique key matches the columns of ON CONFLICT.
-            return TenantError.sql(state: "42P10", message: error.message + "; include tenant_id", constraint: nil)
+            let message = error.message + "; include tenant_id"
+            return TenantError.sql(state: SQLState.invalidColumnReference, message: message, constraint: nil)
         case let state? where !error.isRetriable && !Self.tenantRejectionStates.contains(state):
             return TenantError.sql(state: state, message: error.message, constraint: error.constraint)
         default:

@@ -54,9 +54,7 @@ struct SQLValue {
         let decoder = CeleryDecoder(limits: Self.limits)
         // A numeric, such as a sum, is a `Decimal` only for a type that asks for one.
         let kind = Self.scalars[type] ?? Self.arrays[type]
-        if kind == .numeric,
-            let exact = try? decoder.decode(target, from: value(keepsDecimals: true))
-        {
+        if kind == .numeric, let exact = try? decoder.decode(target, from: value(keepsDecimals: true)) {
             return exact
         }
         return try decoder.decode(target, from: value(keepsDecimals: false))
@@ -70,7 +68,7 @@ struct SQLValue {
         guard text.utf8.first == UInt8(ascii: "{") else { return .string(text) }
         var rest = text.utf8[...]
         let elementKind = Self.arrays[type] ?? .string
-        return try Self.array(&rest) { try Self.value($0, as: elementKind, keepsDecimals: keepsDecimals) }
+        return try Self.readArray(&rest) { try Self.value($0, as: elementKind, keepsDecimals: keepsDecimals) }
     }
 
     private static func value(_ text: String, as kind: Kind, keepsDecimals: Bool) throws -> CeleryValue {
@@ -94,17 +92,17 @@ struct SQLValue {
     }
 
     /// Reads `{…}` from the start of `rest` (PostgreSQL manual, §8.15.6).
-    private static func array(
+    private static func readArray(
         _ rest: inout Substring.UTF8View,
-        _ element: (String) throws -> CeleryValue
+        element: (String) throws -> CeleryValue
     ) rethrows -> CeleryValue {
         var elements: [CeleryValue] = []
         // Each iteration first takes the opening brace, a comma or the closing brace.
         while let separator = rest.popFirst(), separator != UInt8(ascii: "}") {
             switch rest.first {
             case UInt8(ascii: "}"): continue
-            case UInt8(ascii: "{"): elements.append(try array(&rest, element))
-            case UInt8(ascii: "\""): elements.append(try element(quoted(&rest)))
+            case UInt8(ascii: "{"): elements.append(try readArray(&rest, element: element))
+            case UInt8(ascii: "\""): elements.append(try element(readQuoted(&rest)))
             default:
                 let word = rest.prefix { $0 != UInt8(ascii: ",") && $0 != UInt8(ascii: "}") }
                 rest = rest[word.endIndex...]
@@ -116,7 +114,7 @@ struct SQLValue {
     }
 
     /// Reads an array element in double quotes from the start of `rest`, and removes its escapes.
-    private static func quoted(_ rest: inout Substring.UTF8View) -> String {
+    private static func readQuoted(_ rest: inout Substring.UTF8View) -> String {
         var bytes: [UInt8] = []
         rest.removeFirst()
         while let byte = rest.popFirst(), byte != UInt8(ascii: "\"") {

@@ -3,9 +3,8 @@ import ChardAIClients
 /// Keeps doubles exact in stores that round some of them (see ``DoubleSpelling``).
 ///
 /// Such a double is stored as a neighbour that the store keeps, its *substitute*. The exact value is stored beside it
-/// as
-/// a string, under `chard.exact.KEY`. A double that is the substitute of another one gets that string too, so a filter
-/// can tell the two apart. Numbers of up to 15 digits are never affected.
+/// as a string, under `chard.exact.KEY`. A double that is the substitute of another one gets that string too, so a
+/// filter can tell the two apart. Numbers of up to 15 digits are never affected.
 enum ExactDoubles {
     /// The start of the metadata keys that hold exact values.
     static let prefix = "chard.exact."
@@ -17,7 +16,7 @@ enum ExactDoubles {
         var points = points
         for index in points.indices {
             for case (let key, .double(let number)) in points[index].metadata where isAmbiguous(number) {
-                points[index].metadata[key] = .double(try substitute(for: number, of: key))
+                points[index].metadata[key] = .double(try requireSubstitute(for: number, of: key))
                 points[index].metadata[prefix + key] = .string(number.description)
             }
         }
@@ -30,25 +29,29 @@ enum ExactDoubles {
         for (name, value) in stored where name.utf8.starts(with: prefix.utf8) {
             metadata[name] = nil
             let key = String(decoding: name.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
-            guard case .string(let text) = value, let number = Double(text), number.isFinite,
-                let substitute = substitute(for: number), stored[key] == .double(substitute)
-            else { continue }
-            metadata[key] = .double(number)
+            guard let number = exactNumber(in: value), let substitute = substitute(for: number) else { continue }
+            if stored[key] == .double(substitute) { metadata[key] = .double(number) }
         }
         return metadata
+    }
+
+    private static func exactNumber(in value: VectorValue) -> Double? {
+        guard case .string(let text) = value, let number = Double(text), number.isFinite else { return nil }
+        return number
     }
 
     /// Returns the filter that selects the same points by their stored metadata.
     static func encode(_ filter: VectorFilter) throws -> VectorFilter {
         switch filter {
-        case .equal(let key, let value): try condition(key, .equal, value)
-        case .notEqual(let key, let value): try condition(key, .notEqual, value)
-        case .among(let key, let values): .any(try values.map { try condition(key, .equal, $0) })
-        case .notAmong(let key, let values): .all(try values.map { try condition(key, .notEqual, $0) })
-        case .less(let key, let bound): try condition(key, .less, bound)
-        case .atMost(let key, let bound): try condition(key, .atMost, bound)
-        case .greater(let key, let bound): try condition(key, .greater, bound)
-        case .atLeast(let key, let bound): try condition(key, .atLeast, bound)
+        case .equal(let key, let value): try condition(on: key, comparison: .equal, bound: value)
+        case .notEqual(let key, let value): try condition(on: key, comparison: .notEqual, bound: value)
+        case .among(let key, let values): .any(try values.map { try condition(on: key, comparison: .equal, bound: $0) })
+        case .notAmong(let key, let values):
+            .all(try values.map { try condition(on: key, comparison: .notEqual, bound: $0) })
+        case .less(let key, let bound): try condition(on: key, comparison: .less, bound: bound)
+        case .atMost(let key, let bound): try condition(on: key, comparison: .atMost, bound: bound)
+        case .greater(let key, let bound): try condition(on: key, comparison: .greater, bound: bound)
+        case .atLeast(let key, let bound): try condition(on: key, comparison: .atLeast, bound: bound)
         case .all(let filters): .all(try filters.map { try encode($0) })
         case .any(let filters): .any(try filters.map { try encode($0) })
         }
@@ -56,9 +59,9 @@ enum ExactDoubles {
 
     /// Compares substitutes, and corrects the result for the neighbours whose substitutes are on the wrong side.
     private static func condition(
-        _ key: String,
-        _ comparison: VectorComparison,
-        _ bound: VectorValue
+        on key: String,
+        comparison: VectorComparison,
+        bound: VectorValue
     ) throws(VectorError) -> VectorFilter {
         let boundAsDouble: Double
         let sentBound: VectorValue
@@ -72,7 +75,7 @@ enum ExactDoubles {
             if let whole = Int(exactly: number) {
                 sentBound = .int(whole)
             } else {
-                sentBound = .double(try substitute(for: number, of: key))
+                sentBound = .double(try requireSubstitute(for: number, of: key))
             }
         case .string, .bool:
             return comparison.filter(key, bound)
@@ -86,16 +89,26 @@ enum ExactDoubles {
             let shouldPass = comparison.holds(.double(number), bound)
             guard shouldPass != comparison.holds(stored, sentBound) else { continue }
 
-            let exactText = VectorValue.string(number.description)
-            if shouldPass {
-                let isThisNumber = VectorFilter.all([.equal(key, stored), .equal(prefix + key, exactText)])
-                filter = .any([filter, isThisNumber])
-            } else {
-                let isOtherNumber = VectorFilter.any([.notEqual(key, stored), .notEqual(prefix + key, exactText)])
-                filter = .all([filter, isOtherNumber])
-            }
+            filter = correcting(filter, key: key, number: number, storedAs: stored, shouldPass: shouldPass)
         }
         return filter
+    }
+
+    /// Adds an exception to a filter, which lets one number pass or keeps it out.
+    private static func correcting(
+        _ filter: VectorFilter,
+        key: String,
+        number: Double,
+        storedAs stored: VectorValue,
+        shouldPass: Bool
+    ) -> VectorFilter {
+        let exactText = VectorValue.string(number.description)
+        if shouldPass {
+            let isThisNumber = VectorFilter.all([.equal(key, stored), .equal(prefix + key, exactText)])
+            return .any([filter, isThisNumber])
+        }
+        let isOtherNumber = VectorFilter.any([.notEqual(key, stored), .notEqual(prefix + key, exactText)])
+        return .all([filter, isOtherNumber])
     }
 
     /// Whether a number needs its exact value beside it, because it has a substitute or may be one.
@@ -106,7 +119,7 @@ enum ExactDoubles {
         return [number.nextDown, number.nextUp].contains { $0.isFinite && !DoubleSpelling.isStable($0) }
     }
 
-    private static func substitute(for number: Double, of key: String) throws(VectorError) -> Double {
+    private static func requireSubstitute(for number: Double, of key: String) throws(VectorError) -> Double {
         if let substitute = substitute(for: number) { return substitute }
         throw VectorError(
             .badMetadata,

@@ -1,5 +1,8 @@
 /// The steps that precede moving a collection's records.
 extension CollectionMover {
+    /// Transfers by the name of their target store.
+    typealias Transfers = [String: RecordTransfer]
+
     /// Whether anything has to be moved or created. For a spread collection, this lists all its keys.
     func isNeeded() async throws -> Bool {
         if !belongsHere { return true }
@@ -19,21 +22,41 @@ extension CollectionMover {
     func check() async throws {
         guard let definition = try await source.records.definition(of: name) else { return }
         try await checkEngineChanges(definition)
-        guard var transfers = try await prepare() else { return }
+        guard let newTransfers = try await prepare() else { return }
 
-        // A stranded record must also agree with the one that workers use now.
-        for store in previous?.stores(of: name) ?? [] where store != source.name && transfers[store] == nil {
-            transfers[store] = try await transfer(to: try MoveStore(vectors.store(store)), definition)
+        let transfers = try await addingPreviousStores(to: newTransfers, definition: definition)
+        try await checkConflicts(in: droppingEmptyTargets(from: transfers))
+    }
+
+    /// Adds the stores of the previous layout, because a stranded record must also agree with the one that workers use
+    /// now.
+    private func addingPreviousStores(
+        to transfers: Transfers,
+        definition: CollectionDefinition
+    ) async throws -> Transfers {
+        guard let previous else { return transfers }
+        var transfers = transfers
+        for store in previous.stores(of: name) where store != source.name && transfers[store] == nil {
+            transfers[store] = try await transfer(to: try MoveStore(vectors.store(store)), definition: definition)
         }
+        return transfers
+    }
 
-        // An empty collection cannot have a conflicting record.
+    /// Drops the transfers to empty collections, which cannot have a conflicting record.
+    private func droppingEmptyTargets(from transfers: Transfers) async throws -> Transfers {
+        var remaining = transfers
         for (store, transfer) in transfers where try await transfer.target.base.count(name) == 0 {
-            transfers[store] = nil
+            remaining[store] = nil
         }
-        guard !transfers.isEmpty else { return }
+        return remaining
+    }
 
+    /// Throws if a target has a different record under the ID of one that belongs there in either layout.
+    private func checkConflicts(in transfers: Transfers) async throws {
+        guard !transfers.isEmpty else { return }
+        let placements = [rebalance.target, previous].compactMap(\.self)
         try await source.scan(name, page: vectors.options.movePage) { page in
-            for placement in [rebalance.target, previous].compactMap({ $0 }) {
+            for placement in placements {
                 for batch in batches(of: page, by: placement) {
                     try await transfers[batch.store]?.check(batch.keys)
                 }
@@ -44,14 +67,14 @@ extension CollectionMover {
 
     /// Creates the collection on its new stores, and compares the settings.
     ///
-    /// - Returns: A transfer for each new store, by the store's name, or nil if the source collection is gone.
-    func prepare() async throws -> [String: RecordTransfer]? {
+    /// - Returns: A transfer for each new store, or nil if the source collection is gone.
+    func prepare() async throws -> Transfers? {
         guard let definition = try await source.records.definition(of: name) else { return nil }
-        var transfers: [String: RecordTransfer] = [:]
+        var transfers: Transfers = [:]
         for store in targets {
             let target = try MoveStore(vectors.store(store))
-            try await create(on: target, definition)
-            guard let transfer = try await transfer(to: target, definition) else {
+            try await create(on: target, like: definition)
+            guard let transfer = try await transfer(to: target, definition: definition) else {
                 throw VectorError(.layout, "its copy on \(store) was deleted; stop the program that deletes it")
             }
             if let difference = transfer.settingsDifference {
@@ -66,7 +89,7 @@ extension CollectionMover {
         return transfers
     }
 
-    private func create(on target: MoveStore, _ definition: CollectionDefinition) async throws {
+    private func create(on target: MoveStore, like definition: CollectionDefinition) async throws {
         if let obstacle = definition.obstacle {
             throw VectorError(.layout, "its setting \(obstacle) cannot be copied; move it with the store's own tools")
         }
@@ -97,7 +120,7 @@ extension CollectionMover {
     }
 
     /// Returns the transfer to a store, or nil if the collection does not exist there.
-    private func transfer(to target: MoveStore, _ definition: CollectionDefinition) async throws -> RecordTransfer? {
+    private func transfer(to target: MoveStore, definition: CollectionDefinition) async throws -> RecordTransfer? {
         guard let copyDefinition = try await target.records.definition(of: name) else { return nil }
         return RecordTransfer(
             collection: name,

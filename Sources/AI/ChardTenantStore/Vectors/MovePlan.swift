@@ -6,6 +6,12 @@ struct MovePlan {
         let collection: String
     }
 
+    /// The copy of a mover's collection on one of its new stores.
+    private struct Copy {
+        let mover: CollectionMover
+        let store: any VectorStore
+    }
+
     let rebalance: VectorRebalance
     /// The layout that workers are leaving, or nil if the layout stays.
     let previous: VectorPlacement?
@@ -14,7 +20,7 @@ struct MovePlan {
     /// The parts of spread collections that hold only their own records, and need not be scanned again.
     private var settled: Set<Location> = []
     /// The empty collections that `check` has created.
-    private var created: [(mover: CollectionMover, store: any VectorStore)] = []
+    private var created: [Copy] = []
     /// Whether `checkStoresAreDistinct` has passed.
     private var areStoresDistinct = false
 
@@ -38,16 +44,7 @@ struct MovePlan {
                     continue
                 }
 
-                let location = Location(store: store.name, collection: name)
-                guard problems[location] == nil, !settled.contains(location) else { continue }
-
-                let mover = CollectionMover(rebalance: rebalance, source: store, name: name, previous: previous)
-                let isNeeded = try await vectors.known { try await mover.isNeeded() }
-                if isNeeded == true {
-                    movers.append(mover)
-                } else if !mover.targets.isEmpty {
-                    settled.insert(location)
-                }
+                if let mover = try await examine(name, on: store) { movers.append(mover) }
             }
         }
 
@@ -55,16 +52,37 @@ struct MovePlan {
         return movers
     }
 
+    /// Returns a mover if the collection needs one. Otherwise it marks a spread collection as settled.
+    private mutating func examine(_ collection: String, on store: MoveStore) async throws -> CollectionMover? {
+        let location = Location(store: store.name, collection: collection)
+        guard problems[location] == nil, !settled.contains(location) else { return nil }
+
+        let mover = CollectionMover(rebalance: rebalance, source: store, name: collection, previous: previous)
+        // A collection that was deleted meanwhile needs no move.
+        let isNeeded = try await vectors.known { try await mover.isNeeded() } ?? false
+        if isNeeded { return mover }
+        if !mover.targets.isEmpty { settled.insert(location) }
+        return nil
+    }
+
     /// Finds the problems that can be known before a record is moved.
     mutating func check() async throws {
         for mover in try await movers() {
-            for name in mover.targets where previous?.stores(of: mover.name).contains(name) == false {
-                let target = try MoveStore(vectors.store(name))
-                let existingNames = try await target.records.names()
-                if !existingNames.contains(mover.name) { created.append((mover, target.base)) }
-            }
+            created += try await missingCopies(of: mover)
             try await attempt(mover) { try await mover.check() }
         }
+    }
+
+    /// Returns the copies that checking a collection will create on stores where workers do not look for it yet.
+    private func missingCopies(of mover: CollectionMover) async throws -> [Copy] {
+        guard let storesInUse = previous?.stores(of: mover.name) else { return [] }
+        var copies: [Copy] = []
+        for name in mover.targets where !storesInUse.contains(name) {
+            let target = try MoveStore(vectors.store(name))
+            let existingNames = try await target.records.names()
+            if !existingNames.contains(mover.name) { copies.append(Copy(mover: mover, store: target.base)) }
+        }
+        return copies
     }
 
     /// Runs one step for a collection. An error that a retry cannot fix becomes that collection's problem.
@@ -85,11 +103,12 @@ struct MovePlan {
     ///
     /// - Parameter onlyOrphans: Restricts this to those whose source a worker has deleted since.
     func deleteCreated(onlyOrphans: Bool) async throws {
-        for (mover, store) in created {
-            if onlyOrphans, try await mover.source.records.definition(of: mover.name) != nil { continue }
-            try await mover.exclusively { _ in
-                guard try await vectors.known({ try await store.count(mover.name) }) == 0 else { return }
-                _ = try await store.deleteCollection(mover.name)
+        for copy in created {
+            let name = copy.mover.name
+            if onlyOrphans, try await copy.mover.source.records.definition(of: name) != nil { continue }
+            try await copy.mover.exclusively { _ in
+                let recordCount = try await vectors.known { try await copy.store.count(name) }
+                if recordCount == 0 { _ = try await copy.store.deleteCollection(name) }
             }
         }
     }
@@ -126,8 +145,8 @@ struct MovePlan {
             guard let duplicateStore else { continue }
             throw VectorError(
                 .layout,
-                "vector stores \(store.name) and \(duplicateStore) are the same database, so nothing was moved; give each store "
-                    + "its own server or database in vectors.stores"
+                "vector stores \(store.name) and \(duplicateStore) are the same database, so nothing was moved; "
+                    + "give each store its own server or database in vectors.stores"
             )
         }
         areStoresDistinct = true

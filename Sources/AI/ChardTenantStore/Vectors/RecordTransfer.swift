@@ -31,7 +31,7 @@ struct RecordTransfer: Sendable {
 
     /// Throws if the target has a different record with the same ID.
     func check(_ keys: [RecordKey]) async throws {
-        for pair in try await read(keys) where isConflict(pair) { throw conflict(pair) }
+        for pair in try await read(keys) where isConflict(pair) { throw conflictError(pair) }
     }
 
     /// Copies records, and reads them back. A record whose doubles come back changed is written again with the next
@@ -49,32 +49,19 @@ struct RecordTransfer: Sendable {
         var pendingKeys = keys
         while true {
             let pairs = try await read(pendingKeys)
-            var mismatches: [Pair] = []
-            for pair in pairs {
-                if difference(pair) == nil {
-                    verified.append(pair.key)
-                } else {
-                    mismatches.append(pair)
-                }
-            }
+            let (matches, mismatches) = compare(pairs)
+            verified += matches.map(\.key)
             guard let first = mismatches.first else { return verified }
 
             for pair in mismatches where isConflict(pair) {
-                guard try await mayReplace(pair.key) else { throw conflict(pair) }
+                guard try await mayReplace(pair.key) else { throw conflictError(pair) }
             }
 
             try await lease.check()
             // Readers prefer the target, so a wrong copy must not stay there.
             try await target.records.delete(mismatches.compactMap(\.copy?.key), from: collection)
 
-            guard let spelling = spellings.popFirst() else {
-                throw VectorError(
-                    .layout,
-                    "the copy of \(first.key.label) on \(target.name) differs in \(difference(first) ?? "a field"); "
-                        + "stop other programs that write to the collection, or check that both stores run the same "
-                        + "version"
-                )
-            }
+            guard let spelling = spellings.popFirst() else { throw inexactCopyError(first) }
             try await target.records.add(mismatches.map(\.expected), to: collection, spelling: spelling)
             pendingKeys = mismatches.map(\.key)
         }
@@ -92,20 +79,45 @@ struct RecordTransfer: Sendable {
         }
     }
 
-    private func difference(_ pair: Pair, _ precision: RawJSON.Precision = .exact) -> String? {
+    /// Separates the records that the target holds exactly from those that are different or missing there.
+    private func compare(_ pairs: [Pair]) -> (matches: [Pair], mismatches: [Pair]) {
+        var matches: [Pair] = []
+        var mismatches: [Pair] = []
+        for pair in pairs {
+            if difference(pair) == nil {
+                matches.append(pair)
+            } else {
+                mismatches.append(pair)
+            }
+        }
+        return (matches, mismatches)
+    }
+
+    /// Names the first field in which the copy differs, or returns nil if there is none.
+    private func difference(_ pair: Pair, precision: RawJSON.Precision = .exact) -> String? {
         guard let copy = pair.copy else { return "every field" }
         return pair.expected.difference(in: copy, tolerance: tolerance, precision)
     }
 
     /// Whether the target has a different record of its own. A copy whose doubles were rounded is only an earlier
     /// attempt.
-    private func isConflict(_ pair: Pair) -> Bool { pair.copy != nil && difference(pair, .nearly) != nil }
+    private func isConflict(_ pair: Pair) -> Bool { pair.copy != nil && difference(pair, precision: .nearly) != nil }
 
-    private func conflict(_ pair: Pair) -> VectorError {
-        VectorError(
+    private func conflictError(_ pair: Pair) -> VectorError {
+        let field = difference(pair, precision: .nearly) ?? "a field"
+        return VectorError(
             .layout,
-            "\(target.name) also has \(pair.key.label), with a difference in \(difference(pair, .nearly) ?? "a field"); "
+            "\(target.name) also has \(pair.key.label), with a difference in \(field); "
                 + "delete the outdated record, or rename one of the two collections"
+        )
+    }
+
+    private func inexactCopyError(_ pair: Pair) -> VectorError {
+        let field = difference(pair) ?? "a field"
+        return VectorError(
+            .layout,
+            "the copy of \(pair.key.label) on \(target.name) differs in \(field); "
+                + "stop other programs that write to the collection, or check that both stores run the same version"
         )
     }
 }

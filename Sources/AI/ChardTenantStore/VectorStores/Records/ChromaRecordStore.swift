@@ -8,12 +8,17 @@ struct ChromaRecordStore: VectorRecordStore {
 
     /// The fields that a record has beside its ID and its vector.
     private static let columns = ["documents", "metadatas", "uris"]
+    /// A page overlaps the one before by its size divided by this number.
+    private static let overlapDivisor = 10
+    /// A page size that leaves room for the overlap within the server's quota.
+    private static let reducedPageSize = ChromaClient.maxRecords * (overlapDivisor - 1) / overlapDivisor
+
     private var client: ChromaClient { store.client }
 
     func names() async throws -> [String] { try await store.collections().map(\.name) }
 
     func definition(of collection: String) async throws -> CollectionDefinition? {
-        try await store.told { try await client.rawCollection(collection) }.map(CollectionDefinition.init(chroma:))
+        try await withClient { try await $0.rawCollection(collection) }.map(CollectionDefinition.init(chroma:))
     }
 
     /// Chroma rejects a schema together with `hnsw:` keys in the metadata, so such metadata is set in a second request.
@@ -29,7 +34,7 @@ struct ChromaRecordStore: VectorRecordStore {
             "metadata": defersMetadata ? .null : original["metadata"],
         ]
 
-        try await store.told {
+        try await withClient { client in
             let existing = try await client.rawCollection(collection)
             let created = if let existing { existing } else { try await client.createRaw(request) }
             guard defersMetadata, Self.isUnfinishedCopy(created, of: definition), let id = created["id"].string else {
@@ -59,31 +64,37 @@ struct ChromaRecordStore: VectorRecordStore {
         do {
             return try await page(of: collection, from: cursor, limit: limit)
         } catch let error as VectorError where error.kind == .refused(store: store.name) {
-            return try await page(of: collection, from: cursor, limit: ChromaClient.maxRecords * 9 / 10)
+            return try await page(of: collection, from: cursor, limit: Self.reducedPageSize)
         }
     }
 
     /// Chroma pages by offset, and a deletion moves all later records forward. So each page starts a little early, and
     /// goes further back until it contains a key of the page before.
     private func page(of collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
-        let overlap = limit / 10 + 1
+        let overlap = limit / Self.overlapDivisor + 1
+        let requestedCount = limit + overlap
         var start = max(0, cursor.offset - overlap)
         while true {
             let ids = try await store.with(collection) {
-                try await client.ids(of: $0.id, offset: start, limit: limit + overlap)
+                try await client.ids(of: $0.id, offset: start, limit: requestedCount)
             }
             let keys = ids.map(key(for:))
-            let anchor = keys.firstIndex(where: cursor.anchors.contains)
-            guard anchor != nil || start == 0 else {
-                start = max(0, start - limit)
-                continue
+            if let unseenKeys = Self.unseenKeys(in: keys, following: cursor, isFirstPage: start == 0) {
+                let isLastPage = ids.count < requestedCount
+                return RecordPage(keys: unseenKeys, next: isLastPage ? nil : RecordCursor(offset: start + ids.count))
             }
-
-            return RecordPage(
-                keys: Array(keys[(anchor ?? 0)...].drop(while: cursor.anchors.contains)),
-                next: ids.count < limit + overlap ? nil : RecordCursor(offset: start + ids.count)
-            )
+            start = max(0, start - limit)
         }
+    }
+
+    /// Returns the keys that follow those of the page before, or nil if there may be a gap between the two pages.
+    private static func unseenKeys(
+        in keys: [RecordKey],
+        following cursor: RecordCursor,
+        isFirstPage: Bool
+    ) -> [RecordKey]? {
+        guard let anchor = keys.firstIndex(where: cursor.anchors.contains) else { return isFirstPage ? keys : nil }
+        return Array(keys[anchor...].drop(while: cursor.anchors.contains))
     }
 
     func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
@@ -95,17 +106,17 @@ struct ChromaRecordStore: VectorRecordStore {
     private func read(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
         let include = (Self.columns + ["embeddings"]).map { RawJSON($0) }
         let request: RawJSON = ["ids": .array(keys.map(\.native)), "include": .array(include)]
-        let response = try await call("get", request, in: collection)
+        let response = try await call("get", body: request, in: collection)
 
         // The response has one array for each field.
-        func cell(_ column: String, _ row: Int) -> RawJSON { response[column].elements.dropFirst(row).first ?? .null }
+        func cell(_ column: String, row: Int) -> RawJSON { response[column].elements.dropFirst(row).first ?? .null }
         return response["ids"].elements.enumerated().map { row, id in
             var fields: RawJSON = [:]
-            for column in Self.columns where cell(column, row) != [:] {
-                fields[column] = cell(column, row)
+            for column in Self.columns where cell(column, row: row) != [:] {
+                fields[column] = cell(column, row: row)
             }
             let key = RecordKey(native: id, id: id.string ?? "")
-            return StoredRecord(key: key, vector: cell("embeddings", row), fields: fields)
+            return StoredRecord(key: key, vector: cell("embeddings", row: row), fields: fields)
         }
     }
 
@@ -115,13 +126,13 @@ struct ChromaRecordStore: VectorRecordStore {
             for column in Self.columns {
                 body[column] = .array(batch.map { $0.fields[column].spelled(spelling) })
             }
-            _ = try await call("add", body, in: collection)
+            _ = try await call("add", body: body, in: collection)
         }
     }
 
     func delete(_ keys: [RecordKey], from collection: String) async throws {
         for batch in ChromaVectorStore.batches(of: keys) {
-            _ = try await call("delete", ["ids": .array(batch.map(\.native))], in: collection)
+            _ = try await call("delete", body: ["ids": .array(batch.map(\.native))], in: collection)
         }
     }
 
@@ -144,7 +155,12 @@ struct ChromaRecordStore: VectorRecordStore {
         return StoredRecord(key: key(for: point.id), vector: RawJSON(vector: point.vector), fields: fields)
     }
 
-    private func call(_ action: String, _ body: RawJSON, in collection: String) async throws -> RawJSON {
+    /// Runs `body`, and converts the client's errors to a `VectorError`.
+    private func withClient<Value>(_ body: (ChromaClient) async throws -> Value) async throws -> Value {
+        try await store.told { try await body(client) }
+    }
+
+    private func call(_ action: String, body: RawJSON, in collection: String) async throws -> RawJSON {
         try await store.with(collection) { try await client.rawRecords(action, body, in: $0.id) }
     }
 }

@@ -8,10 +8,10 @@ struct QdrantRecordStore: VectorRecordStore {
 
     private var client: QdrantClient { store.client }
 
-    func names() async throws -> [String] { try await store.told { try await client.collections() }.sorted() }
+    func names() async throws -> [String] { try await withClient { try await $0.collections() }.sorted() }
 
     func definition(of collection: String) async throws -> CollectionDefinition? {
-        let aliases = try await store.told { try await client.aliases() }
+        let aliases = try await withClient { try await $0.aliases() }
         guard aliases[ExactString(collection)] == nil else {
             throw VectorError(
                 .refused(store: store.name),
@@ -20,7 +20,7 @@ struct QdrantRecordStore: VectorRecordStore {
         }
 
         do {
-            let description = try await call("GET", collection, attempt: "looking for collection \(collection)")
+            let description = try await call("GET", on: collection, attempt: "looking for collection \(collection)")
             let ownAliases = aliases.filter { $0.value == ExactString(collection) }.map(\.key.text)
             return CollectionDefinition(qdrant: description, aliases: ownAliases)
         } catch let error as VectorError where error.kind == .unknownCollection(collection) {
@@ -29,31 +29,41 @@ struct QdrantRecordStore: VectorRecordStore {
     }
 
     func create(_ collection: String, like definition: CollectionDefinition) async throws {
-        let original = definition.original
         if try await self.definition(of: collection) == nil {
-            let request = original["request"].spelled(.roundedInRequest)
-            _ = try await call("PUT", collection, body: request, attempt: "creating collection \(collection)")
+            let request = definition.original["request"].spelled(.roundedInRequest)
+            _ = try await call("PUT", on: collection, body: request, attempt: "creating collection \(collection)")
         }
         guard let created = try await self.definition(of: collection) else { return }
 
         // A collection that differs in more than its indexes and aliases is not this copy, and is left alone.
-        var bareDefinition = definition
-        bareDefinition.required["indexes"] = .null
-        bareDefinition.required["aliases"] = .null
-        guard bareDefinition.difference(in: created) == nil else { return }
+        guard Self.withoutIndexesAndAliases(definition).difference(in: created) == nil else { return }
+        try await createIndexes(of: definition, missingFrom: created, in: collection)
+        try await createAliases(of: definition, for: collection)
+    }
 
-        for index in original["indexes"].members where created.original["indexes"][index.name.text] == .null {
+    private static func withoutIndexesAndAliases(_ definition: CollectionDefinition) -> CollectionDefinition {
+        var definition = definition
+        definition.required["indexes"] = .null
+        definition.required["aliases"] = .null
+        return definition
+    }
+
+    private func createIndexes(
+        of definition: CollectionDefinition,
+        missingFrom created: CollectionDefinition,
+        in collection: String
+    ) async throws {
+        let existingIndexes = created.original["indexes"]
+        for index in definition.original["indexes"].members where existingIndexes[index.name.text] == .null {
             let request: RawJSON = ["field_name": .string(index.name), "field_schema": index.value]
-            _ = try await call(
-                "PUT",
-                collection,
-                path: "/index?wait=true",
-                body: request,
-                attempt: "creating an index in \(collection)"
-            )
+            let attempt = "creating an index in \(collection)"
+            _ = try await call("PUT", on: collection, path: "/index?wait=true", body: request, attempt: attempt)
         }
-        for alias in original["aliases"].members {
-            try await store.told {
+    }
+
+    private func createAliases(of definition: CollectionDefinition, for collection: String) async throws {
+        for alias in definition.original["aliases"].members {
+            try await withClient { client in
                 // Creating an alias that exists would take it from its collection.
                 guard try await client.aliases()[alias.name] == nil else { return }
                 try await client.createAlias(alias.name.text, of: collection)
@@ -68,7 +78,13 @@ struct QdrantRecordStore: VectorRecordStore {
             "with_payload": .array(["id"]),
             "with_vector": .bool(false),
         ]
-        let response = try await call("POST", collection, path: "/points/scroll", body: request, attempt: "listing ids")
+        let response = try await call(
+            "POST",
+            on: collection,
+            path: "/points/scroll",
+            body: request,
+            attempt: "listing ids"
+        )
         let nextKey = response["next_page_offset"]
         return RecordPage(
             keys: response["points"].elements.map(key(of:)),
@@ -83,7 +99,7 @@ struct QdrantRecordStore: VectorRecordStore {
             "with_payload": .bool(true),
             "with_vector": .bool(true),
         ]
-        let response = try await call("POST", collection, path: "/points", body: request, attempt: "reading points")
+        let response = try await call("POST", on: collection, path: "/points", body: request, attempt: "reading points")
         return response.elements.map { point in
             StoredRecord(
                 key: key(of: point),
@@ -104,7 +120,13 @@ struct QdrantRecordStore: VectorRecordStore {
                 ]
             }
             let request: RawJSON = ["points": .array(points), "update_mode": "insert_only"]
-            _ = try await call("PUT", collection, path: "/points?wait=true", body: request, attempt: "writing points")
+            _ = try await call(
+                "PUT",
+                on: collection,
+                path: "/points?wait=true",
+                body: request,
+                attempt: "writing points"
+            )
         }
     }
 
@@ -113,7 +135,7 @@ struct QdrantRecordStore: VectorRecordStore {
         let request: RawJSON = ["points": .array(keys.map(\.native))]
         _ = try await call(
             "POST",
-            collection,
+            on: collection,
             path: "/points/delete?wait=true",
             body: request,
             attempt: "deleting points"
@@ -158,10 +180,15 @@ struct QdrantRecordStore: VectorRecordStore {
         return RecordKey(native: native, id: native.string ?? "")
     }
 
+    /// Runs `body`, and converts the client's errors to a `VectorError`.
+    private func withClient<Value>(_ body: (QdrantClient) async throws -> Value) async throws -> Value {
+        try await store.told { try await body(client) }
+    }
+
     /// Sends a request to a path below the collection's. `attempt` describes it in an error.
     private func call(
         _ method: String,
-        _ collection: String,
+        on collection: String,
         path: String = "",
         body: RawJSON? = nil,
         attempt: String
