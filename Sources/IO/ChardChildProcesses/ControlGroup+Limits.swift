@@ -42,7 +42,9 @@ extension ControlGroup {
 
     /// Whether the group swaps at its memory limit, instead of losing a process.
     package var canSwap: Bool {
-        guard KernelFile.number("SwapTotal:", in: root + "/proc/meminfo") ?? 0 > 0 else { return false }
+        guard let swapKiB = KernelFile.number("SwapTotal:", in: root + "/proc/meminfo"), swapKiB > 0 else {
+            return false
+        }
         if memory.isUnified { return lowestValue("memory.swap.max") != 0 }
 
         let statistics = statistics

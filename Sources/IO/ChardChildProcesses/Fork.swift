@@ -14,21 +14,27 @@ package final class Fork: Sendable {
         var signals: [Int32] = []
     }
 
+    /// The reason for a kill that keeps the container below its memory limit.
+    private struct MemoryKill {
+        let usedBytes: Int
+        let limitBytes: Int
+    }
+
     /// Identifies the fork in the server's orders and reports.
     let number: UInt32
     private let server: ForkServer
     private let callbacks: ForkServer.Callbacks
     private let output: Mutex<Output>
     private let reader = Mutex(FrameReader())
+    /// The pid, or 0 until the server has reported it.
     private let processID = Atomic<Int32>(0)
     /// Whether this process has sent SIGKILL to the fork.
-    let wasKilled = Atomic<Bool>(false)
+    private let wasKilled = Atomic<Bool>(false)
     /// What the server has learned about the fork's exit.
-    let knownDeath = Mutex(ProcessDeath())
-    /// Set by `blameMemory`.
-    private let memoryKill = Mutex<(used: Int, limit: Int)?>(nil)
+    private let knownDeath = Mutex(ProcessDeath())
+    private let memoryKill = Mutex<MemoryKill?>(nil)
 
-    init(number: UInt32, socket: Int32, server: ForkServer, _ callbacks: ForkServer.Callbacks) {
+    init(number: UInt32, socket: Int32, server: ForkServer, callbacks: ForkServer.Callbacks) {
         self.number = number
         self.server = server
         self.callbacks = callbacks
@@ -46,17 +52,19 @@ package final class Fork: Sendable {
     /// What is known about the process's memory at its exit. It is empty until `onEnd` is called.
     package var death: ProcessDeath {
         var death = knownDeath.withLock { $0 }
-        if let (used, limit) = memoryKill.withLock({ $0 }) {
+        if let kill = memoryKill.withLock({ $0 }) {
             // The kernel's peak leaves out the subprocesses that were killed with it.
             death.isOutOfMemory = true
-            death.guardedLimit = limit
-            death.peakMemory = max(used, death.peakMemory ?? 0)
+            death.guardedLimit = kill.limitBytes
+            death.peakMemory = max(kill.usedBytes, death.peakMemory ?? 0)
         }
         return death
     }
 
     /// Records that the process is about to be killed to keep the container below its memory limit.
-    package func blameMemory(used: Int, limit: Int) { memoryKill.withLock { $0 = (used, limit) } }
+    package func blameMemory(used: Int, limit: Int) {
+        memoryKill.withLock { $0 = MemoryKill(usedBytes: used, limitBytes: limit) }
+    }
 
     /// Sends a whole frame, including its length, without blocking. The frame is dropped if the process is gone.
     package func send(_ frame: [UInt8]) {
@@ -72,7 +80,7 @@ package final class Fork: Sendable {
             output.sent = sent
             return true
         }
-        if hasStartedBuffering { server.hasOutput() }
+        if hasStartedBuffering { server.pollForWriting() }
     }
 
     /// Closes the process's input, which asks it to exit.
@@ -88,7 +96,7 @@ package final class Fork: Sendable {
             if self.pid == nil { output.signals.append(signal) }
             return self.pid
         }
-        if let pid { server.signal(pid, signal) }
+        if let pid { server.signalFork(pid, with: signal) }
     }
 
     /// Kills the process with the programs that it has started within `age`.
@@ -101,13 +109,23 @@ package final class Fork: Sendable {
     // MARK: The server's thread
 
     /// Records the pid, and sends the signals that were waiting for it.
-    func started(as pid: Int32) {
+    func recordStart(pid: Int32) {
         let signals = output.withLock { output in
             processID.store(pid, ordering: .relaxed)
             return exchange(&output.signals, with: [])
         }
-        for signal in signals { server.signal(pid, signal) }
+        for signal in signals { server.signalFork(pid, with: signal) }
     }
+
+    /// Whether this process has sent SIGKILL to the fork, so that the kernel is not to blame for its exit.
+    var wasKilledByOwner: Bool { wasKilled.load(ordering: .relaxed) }
+
+    func recordPeakMemory(bytes: Int) { knownDeath.withLock { $0.peakMemory = bytes } }
+
+    func recordOutOfMemory() { knownDeath.withLock { $0.isOutOfMemory = true } }
+
+    /// Records the server's exit as the cause of this process's.
+    func recordDeath(_ death: ProcessDeath) { knownDeath.withLock { $0 = death } }
 
     /// The events to poll the socket for.
     var interest: pollfd {
@@ -117,19 +135,23 @@ package final class Fork: Sendable {
     }
 
     /// Handles the events of the socket, and returns those to wait for next.
-    func turn(_ polled: pollfd, _ buffer: inout [UInt8]) -> pollfd {
+    func handleEvents(_ polled: pollfd, buffer: inout [UInt8]) -> pollfd {
         var next = polled
         if polled.revents & Int16(POLLOUT) != 0 {
             flush()
             next = interest
         }
-        if polled.revents & ~Int16(POLLOUT) != 0, !read(polled.fd, &buffer) { next.fd = -1 }
+        let hasInputOrHangup = polled.revents & ~Int16(POLLOUT) != 0
+        if hasInputOrHangup, !deliverFrames(from: polled.fd, buffer: &buffer) {
+            // `poll` ignores a negative descriptor.
+            next.fd = -1
+        }
         return next
     }
 
     /// Delivers the last frames of a process that has exited, and then its status.
-    func end(_ end: FramedChild.End, _ buffer: inout [UInt8]) {
-        _ = read(output.withLock(\.socket), &buffer)
+    func end(_ end: FramedChild.End, buffer: inout [UInt8]) {
+        _ = deliverFrames(from: output.withLock(\.socket), buffer: &buffer)
         output.withLock { output in
             Descriptors.close(output.socket)
             output = Output(socket: -1)
@@ -138,7 +160,7 @@ package final class Fork: Sendable {
     }
 
     /// Delivers the frames that have arrived. Returns false at the end of the stream.
-    private func read(_ socket: Int32, _ buffer: inout [UInt8]) -> Bool {
+    private func deliverFrames(from socket: Int32, buffer: inout [UInt8]) -> Bool {
         let isOpen = reader.withLock { Descriptors.readAll(socket, into: &$0, buffer: &buffer) }
         while let frame = reader.withLock({ $0.next() }) { callbacks.onFrame(frame) }
         return isOpen

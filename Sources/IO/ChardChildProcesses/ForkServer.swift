@@ -7,34 +7,19 @@ import Synchronization
 
 /// A child process that forks further processes on request, so that they share the memory of a loaded program.
 ///
-/// Orders go to its descriptor 3 as nine bytes: the kind, the number of a fork, and an argument. A fork order carries
-/// the new process's socket. The server replies in frames, and so do its forks on their own sockets. One thread serves
-/// all of these sockets, and every callback runs on it.
+/// Each ``Order`` goes to the server's descriptor 3. The server replies in frames, and so do its forks on their own
+/// sockets. One thread serves all of these sockets, and every callback runs on it.
 ///
 /// The server may be busy for a long time, so signalling a fork and noticing its exit do not depend on it. The server
 /// and each fork lead a process group, which is killed if this process dies.
 package final class ForkServer: Sendable {
     package typealias Callbacks = FramedChild.Callbacks
 
-    /// The kind of a fork order. The server's owner defines all other kinds.
-    private static let forkOrder: UInt8 = 1
     /// How long the server gets to report an exit before /proc is read.
     private static let reportDelay = Duration.milliseconds(100)
     /// Frames are decoded on the server's thread, and may be deeply nested.
     private static let threadStackSize = 8 << 20
     private static let readBufferSize = 1 << 16
-    /// The size of a report: its kind, the fork's number and a value.
-    private static let reportSize = 9
-
-    /// The first byte of the server's own frames. Other frames go to `onFrame`.
-    private enum Report: UInt8 {
-        /// A fork has started. The value is its pid.
-        case forked = 0xF1
-        /// A fork has exited. The value is its exit code, or the negated signal.
-        case exited = 0xF2
-        /// Precedes `exited`. The value is the fork's peak resident size in KiB.
-        case peak = 0xF3
-    }
 
     /// The positions in the list of polled descriptors. The forks' sockets follow the fixed ones.
     private enum PollIndex {
@@ -101,18 +86,9 @@ package final class ForkServer: Sendable {
 
         let fork = try state.withLock { state throws(ProcessError) in
             state.lastNumber &+= 1
-            let fork = Fork(number: state.lastNumber, socket: ownEnd, server: self, callbacks)
-            guard
-                Self.send(
-                    Self.forkOrder,
-                    number: fork.number,
-                    argument: argument,
-                    descriptor: childEnd,
-                    to: state.socket
-                )
-            else {
-                throw ProcessError("requesting a child process", code: errno)
-            }
+            let fork = Fork(number: state.lastNumber, socket: ownEnd, server: self, callbacks: callbacks)
+            let order = Order(kind: Order.forkKind, forkNumber: fork.number, argument: argument, descriptor: childEnd)
+            guard order.send(to: state.socket) else { throw ProcessError("requesting a child process", code: errno) }
             state.forks[fork.number] = fork
             state.hasChanged = true
             return fork
@@ -123,9 +99,8 @@ package final class ForkServer: Sendable {
 
     /// Sends an order that is not a fork order. If the server's socket is full, the server is killed.
     package func order(_ kind: UInt8, _ argument: UInt32 = 0) {
-        let isFull = state.withLock {
-            !Self.send(kind, number: 0, argument: argument, to: $0.socket) && errno == EAGAIN
-        }
+        let order = Order(kind: kind, argument: argument)
+        let isFull = state.withLock { !order.send(to: $0.socket) && errno == EAGAIN }
         if isFull { kill() }
     }
 
@@ -155,7 +130,7 @@ package final class ForkServer: Sendable {
 
     /// Signals a fork that has not ended. The server reports an exit as soon as it has reaped the process, long before
     /// the kernel can use the pid again.
-    func signal(_ pid: Int32, _ number: Int32) {
+    func signalFork(_ pid: Int32, with number: Int32) {
         guard pid != self.pid else {
             // Some pools run tasks in the server itself.
             return number == SIGKILL ? kill() : signal(number)
@@ -165,23 +140,9 @@ package final class ForkServer: Sendable {
     }
 
     /// Makes the thread poll for writing, because a fork has output that did not fit into its socket.
-    func hasOutput() {
+    func pollForWriting() {
         state.withLock { $0.hasChanged = true }
         waker.wake()
-    }
-
-    /// Writes an order, and passes `descriptor` with it unless that is -1. Returns whether the whole order was written.
-    private static func send(
-        _ order: UInt8,
-        number: UInt32,
-        argument: UInt32,
-        descriptor: Int32 = -1,
-        to socket: Int32
-    ) -> Bool {
-        func bigEndianBytes(_ word: UInt32) -> [UInt8] { [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: word >> $0) } }
-
-        let bytes = [order] + bigEndianBytes(number) + bigEndianBytes(argument)
-        return chard_send_descriptor(socket, bytes, bytes.count, descriptor) == bytes.count
     }
 
     // MARK: The thread
@@ -197,10 +158,7 @@ package final class ForkServer: Sendable {
             process.kill(SIGKILL, group: !state.withLock(\.sparesSubprocesses))
             let status = process.wait()
             end = .ended(status)
-            let peak = process.peakKiB.load(ordering: .relaxed)
-            death.peakMemory = peak > 0 ? peak * 1024 : nil
-            death.isOutOfMemory =
-                status == .signal(SIGKILL) && !state.withLock(\.isKilled) && outOfMemory.explainsKill()
+            death = diagnoseExit(of: process, status: status)
         } catch {
             end = .notStarted(error)
         }
@@ -210,9 +168,19 @@ package final class ForkServer: Sendable {
         callbacks.onEnd(end)
         for fork in forks {
             death.isOfParent = fork.pid != pid
-            fork.knownDeath.withLock { $0 = death }
-            fork.end(end, &buffer)
+            fork.recordDeath(death)
+            fork.end(end, buffer: &buffer)
         }
+    }
+
+    /// Finds out how much memory the server had used, and whether the kernel killed it for that.
+    private func diagnoseExit(of process: ChildProcess, status: ExitStatus) -> ProcessDeath {
+        let peakKiB = process.peakKiB.load(ordering: .relaxed)
+        let wasKilledByOthers = status == .signal(SIGKILL) && !state.withLock(\.isKilled)
+        return ProcessDeath(
+            peakMemory: peakKiB > 0 ? peakKiB * 1024 : nil,
+            isOutOfMemory: wasKilledByOthers && outOfMemory.explainsKill()
+        )
     }
 
     /// Closes the socket and the process groups after the server has ended, and returns the forks that were left.
@@ -268,7 +236,7 @@ package final class ForkServer: Sendable {
 
             for index in PollIndex.firstFork..<polled.count where polled[index].revents != 0 {
                 let fork = forks[index - PollIndex.firstFork]
-                polled[index] = fork.turn(polled[index], &buffer)
+                polled[index] = fork.handleEvents(polled[index], buffer: &buffer)
                 if polled[index].fd < 0, zombieChecks[fork.number] == nil {
                     zombieChecks[fork.number] = MonotonicTime.now.advanced(by: Self.reportDelay)
                 }
@@ -309,23 +277,19 @@ package final class ForkServer: Sendable {
 
     /// Handles a frame of the server. Anything but a `Report` goes to the owner.
     private func handle(_ frame: [UInt8], buffer: inout [UInt8], callbacks: Callbacks) {
-        guard frame.count == Self.reportSize, let report = Report(rawValue: frame[0]) else {
-            return callbacks.onFrame(frame)
-        }
-        let number = frame[1..<5].reduce(0) { $0 << 8 | UInt32($1) }
-        let value = Int32(bitPattern: frame[5...].reduce(0) { $0 << 8 | UInt32($1) })
+        guard let report = Report(frame) else { return callbacks.onFrame(frame) }
         switch report {
-        case .forked:
+        case .forked(let number, let pid):
             let fork = state.withLock { state in
-                if value != state.process?.pid, let group = GroupKillOnExit(group: value) { state.groups.append(group) }
+                if pid != state.process?.pid, let group = GroupKillOnExit(group: pid) { state.groups.append(group) }
                 return state.forks[number]
             }
-            fork?.started(as: value)
-        case .peak:
+            fork?.recordStart(pid: pid)
+        case .peakMemory(let number, let bytes):
             let fork = state.withLock { $0.forks[number] }
-            fork?.knownDeath.withLock { $0.peakMemory = Int(value) * 1024 }
-        case .exited:
-            endFork(number, status: value < 0 ? .signal(-value) : .code(value), buffer: &buffer)
+            fork?.recordPeakMemory(bytes: bytes)
+        case .exited(let number, let status):
+            endFork(number, status: status, buffer: &buffer)
         }
     }
 
@@ -340,9 +304,9 @@ package final class ForkServer: Sendable {
             return state.forks.removeValue(forKey: number)
         }
         guard let fork else { return }
-        if status == .signal(SIGKILL), !fork.wasKilled.load(ordering: .relaxed), outOfMemory.explainsKill() {
-            fork.knownDeath.withLock { $0.isOutOfMemory = true }
+        if status == .signal(SIGKILL), !fork.wasKilledByOwner, outOfMemory.explainsKill() {
+            fork.recordOutOfMemory()
         }
-        fork.end(.ended(status), &buffer)
+        fork.end(.ended(status), buffer: &buffer)
     }
 }

@@ -25,12 +25,13 @@ package struct ProcessDeath: Sendable, Hashable {
             return " The \(subject) had used up to \(size) of memory."
         }
 
-        let cause =
-            if let guardedLimit {
-                " Chard killed the \(subject) because the container was near its memory limit of \(guardedLimit / mebibyte) MiB"
-            } else {
-                " The kernel killed the \(subject) because memory ran out"
-            }
+        let cause: String
+        if let guardedLimit {
+            let limit = "\(guardedLimit / mebibyte) MiB"
+            cause = " Chard killed the \(subject) because the container was near its memory limit of \(limit)"
+        } else {
+            cause = " The kernel killed the \(subject) because memory ran out"
+        }
         guard let size else { return "\(cause)." }
         return "\(cause); it had used \(size)."
     }

@@ -50,7 +50,7 @@ final class HTTPMulti: ReactorSource {
     }
 
     func shutDown() {
-        for handle in handles.values { end(handle, .failure(CancellationError())) }
+        for handle in handles.values { end(handle, with: .failure(CancellationError())) }
         close()
     }
 
@@ -86,9 +86,9 @@ final class HTTPMulti: ReactorSource {
         case .resume(let transfer):
             if let handle = handles[ObjectIdentifier(transfer)] { curl_easy_pause(handle.easy, CURLPAUSE_CONT) }
         case .end(let transfer):
-            if let handle = handles[ObjectIdentifier(transfer)] { end(handle, .failure(CancellationError())) }
+            if let handle = handles[ObjectIdentifier(transfer)] { end(handle, with: .failure(CancellationError())) }
         case .resolved(let host, let result):
-            for handle in lookups.removeValue(forKey: host) ?? [] { resume(handle, result) }
+            for handle in lookups.removeValue(forKey: host) ?? [] { restart(handle, after: result) }
         }
     }
 
@@ -122,7 +122,7 @@ final class HTTPMulti: ReactorSource {
         Unmanaged.fromOpaque(context!).takeUnretainedValue()
     }
 
-    private func end(_ handle: HTTPHandle, _ result: Result<Void, any Error>) {
+    private func end(_ handle: HTTPHandle, with result: Result<Void, any Error>) {
         if let multi { curl_multi_remove_handle(multi, handle.easy) }
         handles[ObjectIdentifier(handle.transfer)] = nil
         handle.transfer.finish(result)
@@ -158,7 +158,7 @@ final class HTTPMulti: ReactorSource {
                 curl_multi_remove_handle(multi, handle.easy)
                 lookUp(handle)
             } else {
-                end(handle, handle.result(message.data.result))
+                end(handle, with: handle.result(message.data.result))
             }
         }
     }
@@ -178,13 +178,13 @@ final class HTTPMulti: ReactorSource {
     }
 
     /// Restarts a request after its lookup, unless it was cancelled meanwhile.
-    private func resume(_ handle: HTTPHandle, _ result: Result<[String], LookupFailure>) {
+    private func restart(_ handle: HTTPHandle, after result: Result<[String], LookupFailure>) {
         guard handles[ObjectIdentifier(handle.transfer)] != nil else { return }
         do {
             handle.use(try result.get())
             add(handle)
         } catch {
-            end(handle, .failure(HTTPCall.Failure.unreachable(error.reason)))
+            end(handle, with: .failure(HTTPCall.Failure.unreachable(error.reason)))
         }
     }
 }

@@ -16,6 +16,13 @@ final class HTTPTransfer: Sendable {
         var reader: CheckedContinuation<Void, Never>?
     }
 
+    /// What the task takes from the buffer.
+    private enum Chunk {
+        /// Body bytes. If the transfer was paused, the engine must now resume it.
+        case bytes([UInt8], wasPaused: Bool)
+        case end
+    }
+
     /// What the engine does after it has added bytes.
     enum Flow {
         case proceed
@@ -45,16 +52,18 @@ final class HTTPTransfer: Sendable {
 
     /// Waits for body bytes, and returns all that are buffered. Returns nil at the end of the body.
     func next() async throws -> [UInt8]? {
-        let (bytes, wasPaused) = try await wait { state -> ([UInt8], Bool)? in
+        let chunk = try await wait { state -> Chunk? in
             if !state.unread.isEmpty {
-                return (exchange(&state.unread, with: []), exchange(&state.isPaused, with: false))
+                let wasPaused = exchange(&state.isPaused, with: false)
+                return .bytes(exchange(&state.unread, with: []), wasPaused: wasPaused)
             }
             guard let end = state.end else { return nil }
             try end.get()
-            return ([], false)
+            return .end
         }
+        guard case .bytes(let bytes, let wasPaused) = chunk else { return nil }
         if wasPaused { HTTPEngine.shared.post(.resume(self)) }
-        return bytes.isEmpty ? nil : bytes
+        return bytes
     }
 
     /// Waits until `poll` returns a value. It is called under the lock after each change.

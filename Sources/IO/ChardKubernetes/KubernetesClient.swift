@@ -12,6 +12,10 @@ package struct KubernetesClient: Sendable {
 
     private static let maxResponseBytes = 64 << 20
     private static let maxTokenBytes = 1 << 16
+    /// How many characters of the server's error message are kept.
+    private static let maxMessageLength = 500
+    /// Too Many Requests and Service Unavailable, which may come with a `Retry-After`.
+    private static let retriedStatuses = [429, 503]
     /// The shortest wait before a retry, and the least time that must be left for the retry itself.
     private static let minRetryTime = Duration.milliseconds(100)
 
@@ -81,7 +85,7 @@ package struct KubernetesClient: Sendable {
             timeout: timeout,
             maxBytes: Self.maxResponseBytes
         )
-        if let token = try token(attempt: attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
+        if let token = try readToken(attempt: attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
         call.tls = tls
         call.isTraced = false
 
@@ -89,13 +93,7 @@ package struct KubernetesClient: Sendable {
         do {
             response = try await sendWithRetries(call)
         } catch let error as HTTPCall.Failure {
-            switch error {
-            case .timedOut:
-                throw failure(.timedOut, attempt: attempt, reason: "no response within \(timeout.inSeconds) s")
-            case .tooLarge: throw failure(.malformed, attempt: attempt, reason: "the response is larger than 64 MiB")
-            case .unreachable(let reason), .invalid(let reason):
-                throw failure(.unreachable, attempt: attempt, reason: "cannot connect (\(reason))")
-            }
+            throw transportFailure(error, attempt: attempt)
         }
         guard (200..<300).contains(response.status) else {
             throw rejection(status: response.status, body: response.body, attempt: attempt)
@@ -111,7 +109,7 @@ package struct KubernetesClient: Sendable {
         var call = call
         while true {
             let response = try await transport(call)
-            guard [429, 503].contains(response.status), let requestedDelay = response.retryDelay else {
+            guard Self.retriedStatuses.contains(response.status), let requestedDelay = response.retryDelay else {
                 return response
             }
             let delay = max(requestedDelay, Self.minRetryTime)
@@ -122,7 +120,7 @@ package struct KubernetesClient: Sendable {
     }
 
     /// Reads the token. That is done for every request, because the kubelet replaces the token before it expires.
-    private func token(attempt: String) throws(ServiceError) -> String? {
+    private func readToken(attempt: String) throws(ServiceError) -> String? {
         guard let tokenFile else { return nil }
         let bytes = try? FileHandle(forReadingAtPath: tokenFile)?.read(upToCount: Self.maxTokenBytes)
         let token = String(decoding: bytes ?? Data(), as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
@@ -135,9 +133,21 @@ package struct KubernetesClient: Sendable {
         return token
     }
 
+    private func transportFailure(_ error: HTTPCall.Failure, attempt: String) -> ServiceError {
+        switch error {
+        case .timedOut:
+            failure(.timedOut, attempt: attempt, reason: "no response within \(timeout.inSeconds) s")
+        case .tooLarge:
+            failure(.malformed, attempt: attempt, reason: "the response is larger than 64 MiB")
+        case .unreachable(let reason), .invalid(let reason):
+            failure(.unreachable, attempt: attempt, reason: "cannot connect (\(reason))")
+        }
+    }
+
     private func rejection(status: Int, body: [UInt8], attempt: String) -> ServiceError {
         let message = (try? JSONDecoder().decode(JSONValue.self, from: Data(body)))?["message"]?.string
-        let reason = "\((message ?? "the request was rejected").prefix(500)) (HTTP \(status))"
+        let summary = (message ?? "the request was rejected").prefix(Self.maxMessageLength)
+        let reason = "\(summary) (HTTP \(status))"
         return switch status {
         case 401: failure(.unauthorized, attempt: attempt, reason: "\(reason); check the token")
         case 403:

@@ -61,18 +61,18 @@ package final class TLSHandler: ChannelDuplexHandler {
     // MARK: - From the socket
 
     package func handlerAdded(context: ChannelHandlerContext) {
-        if context.channel.isActive { begin(context) }
+        if context.channel.isActive { beginHandshake(context) }
     }
 
     package func channelActive(context: ChannelHandlerContext) {
         context.fireChannelActive()
-        begin(context)
+        beginHandshake(context)
     }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard state != .closed else { return }
         unwrapInboundIn(data).withUnsafeReadableBytes { session.receive($0) }
-        if state == .handshaking { handshake(context) } else { read(context) }
+        if state == .handshaking { continueHandshake(context) } else { deliverPlaintext(context) }
     }
 
     package func channelReadComplete(context: ChannelHandlerContext) {
@@ -90,7 +90,7 @@ package final class TLSHandler: ChannelDuplexHandler {
         guard case ChannelEvent.inputClosed = event else { return context.fireUserInboundEventTriggered(event) }
         switch state {
         case .idle, .closed: context.fireUserInboundEventTriggered(event)
-        case .handshaking: fail(context, Self.interruptedHandshake)
+        case .handshaking: fail(context, with: Self.interruptedHandshake)
         case .open, .closing: endInput(context, isGraceful: false)
         }
     }
@@ -98,10 +98,10 @@ package final class TLSHandler: ChannelDuplexHandler {
     package func channelInactive(context: ChannelHandlerContext) {
         let previousState = state
         markClosed(ChannelError.ioOnClosedChannel)
-        if previousState == .handshaking {
-            context.fireErrorCaught(Self.interruptedHandshake)
-        } else if previousState == .open, !isInputClosed {
-            context.fireErrorCaught(Self.truncation)
+        switch previousState {
+        case .handshaking: context.fireErrorCaught(Self.interruptedHandshake)
+        case .open where !isInputClosed: context.fireErrorCaught(Self.truncation)
+        case .idle, .open, .closing, .closed: break
         }
         context.fireChannelInactive()
     }
@@ -112,14 +112,22 @@ package final class TLSHandler: ChannelDuplexHandler {
 
     package func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         let bytes = unwrapOutboundIn(data)
-        if mustBuffer { pendingOperations.append(.write(bytes, promise)) } else { write(context, bytes, promise) }
+        if mustBuffer {
+            pendingOperations.append(.write(bytes, promise))
+        } else {
+            encryptAndWrite(context, plaintext: bytes, promise: promise)
+        }
     }
 
     package func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         switch mode {
-        case .all: close(context, promise)
+        case .all: closeGracefully(context, promise: promise)
         case .output:
-            if mustBuffer { pendingOperations.append(.closeOutput(promise)) } else { closeOutput(context, promise) }
+            if mustBuffer {
+                pendingOperations.append(.closeOutput(promise))
+            } else {
+                closeOutput(context, promise: promise)
+            }
         case .input:
             // TLS cannot close only the input.
             promise?.fail(ChannelError.operationUnsupported)
@@ -138,7 +146,7 @@ extension TLSHandler {
     )
     private static let truncation = TLSError("the peer closed the connection unexpectedly; data may be truncated")
 
-    private func begin(_ context: ChannelHandlerContext) {
+    private func beginHandshake(_ context: ChannelHandlerContext) {
         guard state == .idle else { return }
         state = .handshaking
         let seconds = handshakeTimeout.nanoseconds / 1_000_000_000
@@ -147,33 +155,34 @@ extension TLSHandler {
             after: handshakeTimeout,
             error: TLSError("the peer did not finish the TLS handshake within \(seconds) s")
         )
-        handshake(context)
+        continueHandshake(context)
     }
 
-    private func handshake(_ context: ChannelHandlerContext) {
+    private func continueHandshake(_ context: ChannelHandlerContext) {
         do {
             let isDone = try session.handshake()
             sendRecords(context)
             // Sending can close the connection at once.
             guard isDone, state == .handshaking else { return }
         } catch {
-            return fail(context, error)
+            return fail(context, with: error)
         }
 
         deadline?.cancel()
         state = .open
         while let next = pendingOperations.popFirst() {
             switch next {
-            case .write(let bytes, let promise): write(context, bytes, promise)
-            case .closeOutput(let promise): closeOutput(context, promise)
+            case .write(let bytes, let promise): encryptAndWrite(context, plaintext: bytes, promise: promise)
+            case .closeOutput(let promise): closeOutput(context, promise: promise)
             }
         }
         context.flush()
         // The peer may have sent more together with the end of its handshake.
-        read(context)
+        deliverPlaintext(context)
     }
 
-    private func read(_ context: ChannelHandlerContext) {
+    /// Decrypts what has arrived, and passes it to the next handler.
+    private func deliverPlaintext(_ context: ChannelHandlerContext) {
         var plaintext = context.channel.allocator.buffer(capacity: Self.recordSize)
         let result = Result { try decrypt(into: &plaintext) }
         sendRecords(context)
@@ -183,7 +192,7 @@ extension TLSHandler {
         }
         switch result {
         case .success(let hasEnded): if hasEnded { endInput(context, isGraceful: true) }
-        case .failure(let error): fail(context, error)
+        case .failure(let error): fail(context, with: error)
         }
     }
 
@@ -206,7 +215,11 @@ extension TLSHandler {
         }
     }
 
-    private func write(_ context: ChannelHandlerContext, _ plaintext: ByteBuffer, _ promise: EventLoopPromise<Void>?) {
+    private func encryptAndWrite(
+        _ context: ChannelHandlerContext,
+        plaintext: ByteBuffer,
+        promise: EventLoopPromise<Void>?
+    ) {
         guard state == .open, !isOutputClosed else {
             promise?.fail(state == .open ? ChannelError.outputClosed : ChannelError.ioOnClosedChannel)
             return
@@ -223,7 +236,7 @@ extension TLSHandler {
             context.write(wrapOutboundOut(ciphertext), promise: promise)
         } catch {
             promise?.fail(error)
-            fail(context, error)
+            fail(context, with: error)
         }
     }
 
@@ -243,7 +256,7 @@ extension TLSHandler {
 // MARK: - Closing
 
 extension TLSHandler {
-    private func close(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
+    private func closeGracefully(_ context: ChannelHandlerContext, promise: EventLoopPromise<Void>?) {
         switch state {
         case .idle, .handshaking, .closed:
             markClosed(ChannelError.ioOnClosedChannel)
@@ -259,9 +272,9 @@ extension TLSHandler {
         }
     }
 
-    private func closeOutput(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
+    private func closeOutput(_ context: ChannelHandlerContext, promise: EventLoopPromise<Void>?) {
         // If the input is already closed, this closes the whole connection.
-        guard state == .open, !isInputClosed else { return close(context, promise) }
+        guard state == .open, !isInputClosed else { return closeGracefully(context, promise: promise) }
         sendCloseNotify(context)
         context.close(mode: .output, promise: promise)
     }
@@ -289,7 +302,7 @@ extension TLSHandler {
         let option = try? context.channel.syncOptions?.getOption(.allowRemoteHalfClosure)
         let staysHalfOpen = option ?? false
         if staysHalfOpen { context.fireUserInboundEventTriggered(ChannelEvent.inputClosed) }
-        if !staysHalfOpen || isOutputClosed { close(context, nil) }
+        if !staysHalfOpen || isOutputClosed { closeGracefully(context, promise: nil) }
     }
 
     /// Closes the socket once both sides have finished.
@@ -301,7 +314,7 @@ extension TLSHandler {
         context.close(promise: nil)
     }
 
-    private func fail(_ context: ChannelHandlerContext, _ error: any Error) {
+    private func fail(_ context: ChannelHandlerContext, with error: any Error) {
         guard state != .closed else { return }
         let isExpected = state == .closing
         markClosed(error)
@@ -325,6 +338,6 @@ extension TLSHandler {
     /// Fails the connection with `error` unless the deadline is cancelled or replaced in time.
     private func setDeadline(_ context: ChannelHandlerContext, after time: TimeAmount, error: TLSError) {
         deadline?.cancel()
-        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: time) { [self] in fail(context, error) }
+        deadline = context.eventLoop.assumeIsolated().scheduleTask(in: time) { [self] in fail(context, with: error) }
     }
 }

@@ -27,19 +27,24 @@ extension PostgresURL {
         if chosenSSLMode == nil { sslMode = PostgresSSLMode(tls) }
         guard sslMode != .disable else { return }
 
-        // With a CA file, libpq verifies in every mode. `prefer` would fall back to clear text if that failed.
-        if sslRootCertificate == nil, sslMode.isVerified || (sslMode == .require && tls.verifiesPeer) {
-            let system = sslMode.isVerified ? TLSSettings.environmentBundle ?? TLSSettings.systemBundle : nil
-            sslRootCertificate = tls.authorityPath ?? Self.variable("PGSSLROOTCERT") ?? system
-        }
-
+        if sslRootCertificate == nil { sslRootCertificate = rootCertificate(from: tls) }
         if sslCertificate == nil, let certificate = tls.certificatePath {
             sslCertificate = certificate
             sslKey = sslKey ?? tls.keyPath ?? certificate
         }
-        if tls.minimumVersion == .v1_3, parameters[Self.minimumVersion] == nil {
-            parameters[Self.minimumVersion] = "TLSv1.3"
+        if tls.minimumVersion == .v1_3, parameters[Self.minimumVersionParameter] == nil {
+            parameters[Self.minimumVersionParameter] = "TLSv1.3"
         }
+    }
+
+    /// The CA file for this URL's mode, or nil if the server is not to be verified.
+    ///
+    /// With a CA file, libpq verifies in every mode. `prefer` would fall back to clear text if that failed.
+    private func rootCertificate(from tls: TLSSettings) -> String? {
+        let configuredFile = tls.authorityPath ?? Self.variable("PGSSLROOTCERT")
+        if sslMode.isVerified { return configuredFile ?? TLSSettings.environmentBundle ?? TLSSettings.systemBundle }
+        if sslMode == .require, tls.verifiesPeer { return configuredFile }
+        return nil
     }
 
     /// What the connection guarantees, or nil if it may be unencrypted.
@@ -56,12 +61,12 @@ extension PostgresURL {
             verifiesPeer: sslMode.isVerified || hasAuthorityFile,
             verifiesHostname: sslMode == .verifyFull
         )
-        if parameters[Self.minimumVersion] == "TLSv1.3" { settings.minimumVersion = .v1_3 }
+        if parameters[Self.minimumVersionParameter] == "TLSv1.3" { settings.minimumVersion = .v1_3 }
         return settings
     }
 
     /// The name of libpq's parameter for the lowest TLS version.
-    private static let minimumVersion = "ssl_min_protocol_version"
+    private static let minimumVersionParameter = "ssl_min_protocol_version"
 }
 
 extension PostgresSSLMode {

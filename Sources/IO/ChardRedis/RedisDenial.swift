@@ -19,21 +19,17 @@ package struct RedisDenial: Sendable {
     }
 
     init(_ error: RedisServerError, command: [ArraySlice<UInt8>]) {
-        let words = command.map { String(decoding: $0.prefix(Self.longestPattern), as: UTF8.self) }
+        let words = command.map { String(decoding: $0.prefix(Self.maxPatternBytes), as: UTF8.self) }
         let name = words.first?.uppercased() ?? ""
         let keys = Self.keys(of: name, arguments: words.dropFirst())
-        // The error of a script ends with its digest and line.
-        let reason = error.message.ranges(of: " script: ").last.map { error.message[..<$0.lowerBound] }
-        let message = String(reason ?? error.message[...])
+        let message = Self.withoutScriptPosition(error.message)
         let advice =
-            if error.code != "NOPERM" {
-                "Redis names the missing permission in ACL LOG"
-            } else if message.contains("to access") {
-                "missing permission: \(Self.rules(message.contains("channel") ? "&" : "~", for: keys))"
+            if error.code == "NOPERM" {
+                "missing permission: \(Self.missingRule(message: message, command: name, keys: keys))"
             } else {
-                "missing permission: +\(message.split(separator: "'").dropFirst().first ?? name.lowercased()[...])"
+                "Redis names the missing permission in ACL LOG"
             }
-        self.error = RedisServerError(code: "NOPERM", message: "\(Self.withoutName(message)) (\(advice))")
+        self.error = RedisServerError(code: "NOPERM", message: "\(Self.withoutKeyName(message)) (\(advice))")
         hasKeys = !keys.isEmpty
     }
 
@@ -41,27 +37,50 @@ package struct RedisDenial: Sendable {
         error.code == "NOPERM" || ["ACL failure", "executing the script can't"].contains(where: error.message.contains)
     }
 
-    private static let longestPattern = 200
+    /// How much of a key is examined for a pattern.
+    private static let maxPatternBytes = 200
 
+    /// The keys or channels that a command names, as far as they matter for a rule.
     private static func keys(of name: String, arguments: ArraySlice<String>) -> ArraySlice<String> {
         if name == "EVAL" || name == "EVALSHA" {
-            return arguments.dropFirst(2).prefix(max(0, Int(arguments.dropFirst().first ?? "") ?? 0))
+            // The arguments are the script, the number of keys, and the keys.
+            let keyCount = arguments.dropFirst().first.flatMap { Int($0) } ?? 0
+            return arguments.dropFirst(2).prefix(max(0, keyCount))
         }
-        return arguments.prefix(RedisCommand.keyless.contains(name) || name == "PUBSUB" ? 0 : 1)
+        let isKeyless = RedisCommand.keyless.contains(name) || name == "PUBSUB"
+        return isKeyless ? [] : arguments.prefix(1)
+    }
+
+    /// The ACL rule that would allow the command, or several of which one is missing.
+    private static func missingRule(message: String, command: String, keys: ArraySlice<String>) -> String {
+        guard deniesKeyOrChannel(message) else {
+            // Redis quotes the command, together with its subcommand if it has one.
+            let quotedCommand = message.split(separator: "'").dropFirst().first
+            return "+\(quotedCommand ?? command.lowercased()[...])"
+        }
+        let sigil = message.contains("channel") ? "&" : "~"
+        let rules = Set(keys.map { sigil + pattern(for: $0) })
+        return rules.sorted().joined(separator: " or ")
     }
 
     /// A pattern ends at the first separator, so that it has no ID and no argument of a task.
-    private static func rules(_ mark: String, for keys: ArraySlice<String>) -> String {
-        let patterns = keys.map { key in
-            let end = key.firstIndex { $0 == "-" || $0 == ":" || $0 == "*" }
-            return mark + (end.map { key[$0] == "*" ? key[..<$0] : key[...$0] } ?? key[...]) + "*"
-        }
-        return Set(patterns).sorted().joined(separator: " or ")
+    private static func pattern(for key: String) -> String {
+        guard let end = key.firstIndex(where: { "-:*".contains($0) }) else { return key + "*" }
+        let start = key[end] == "*" ? key[..<end] : key[...end]
+        return start + "*"
+    }
+
+    private static func deniesKeyOrChannel(_ message: String) -> Bool { message.contains("to access") }
+
+    /// The error of a script ends with its digest and line.
+    private static func withoutScriptPosition(_ message: String) -> String {
+        guard let position = message.ranges(of: " script: ").last else { return message }
+        return String(message[..<position.lowerBound])
     }
 
     /// Some versions quote the whole key, which would make each task's error a new one.
-    private static func withoutName(_ message: String) -> String {
-        guard message.contains("to access"), let quoted = message.firstRange(of: " the '") else { return message }
+    private static func withoutKeyName(_ message: String) -> String {
+        guard deniesKeyOrChannel(message), let quoted = message.firstRange(of: " the '") else { return message }
         return message[..<quoted.lowerBound] + (message.hasSuffix("channel") ? " a channel" : " a key")
     }
 }

@@ -18,10 +18,56 @@ package final class RedisNamespace: Sendable {
     /// `is_own.lua` searches for it.
     private static let markStart = "c4a2d5e5"
 
+    /// How long the result of a permission check is reused.
+    private static let permissionLifetime = Duration.seconds(5)
+    /// How long earlier workers count as running. It covers a worker that restarts or reconnects.
+    private static let earlierWorkersLifetime = Duration.seconds(60)
+    /// How long earlier workers count as absent.
+    private static let noEarlierWorkersLifetime = Duration.seconds(5)
+    /// How long each node of a cluster gets to count its subscribers.
+    private static let nodeTimeout = Duration.seconds(1)
+
+    /// A fact that was read from Redis, and is reused for a while.
+    private struct CachedFlag {
+        let value: Bool
+        let expiry: ContinuousClock.Instant
+
+        init(_ value: Bool, lifetime: Duration) {
+            self.value = value
+            expiry = .now + lifetime
+        }
+
+        var isFresh: Bool { expiry > .now }
+    }
+
+    /// A reply of 1 or 0 about a former key.
+    private enum FormerKeyReply {
+        case yes
+        case no
+        /// The user has just lost the permission for former keys.
+        case denied
+
+        init(_ reply: RedisValue) throws(RedisError) {
+            if let error = reply.firstError {
+                guard error.code == "NOPERM" else { throw .server(error) }
+                self = .denied
+            } else {
+                self = reply.integer == 1 ? .yes : .no
+            }
+        }
+    }
+
+    /// The indices of the names that have no value under their current key.
+    private struct Candidates {
+        /// The former key exists, but may belong to another app.
+        var withFormerKey: [Int] = []
+        var withoutKey: [Int] = []
+    }
+
     private struct State {
-        /// By command and kind of name.
-        var permissions: [String: (isPermitted: Bool, until: ContinuousClock.Instant)] = [:]
-        var earlierWorkers: (areRunning: Bool, until: ContinuousClock.Instant)?
+        /// Whether a command is permitted, by command and kind of name.
+        var permissions: [String: CachedFlag] = [:]
+        var hasEarlierWorkers: CachedFlag?
     }
 
     package let prefix: String
@@ -58,7 +104,8 @@ package final class RedisNamespace: Sendable {
 
     /// Celery adds `_` to a prefix that does not end in a separator (celery/backends/base.py, _add_global_keyprefix).
     private static func separated(_ prefix: String) -> String {
-        prefix.last.map { ":_-.".contains($0) } ?? true ? prefix : prefix + "_"
+        guard let last = prefix.last, !":_-.".contains(last) else { return prefix }
+        return prefix + "_"
     }
 
     /// Workers of every release subscribe to this channel.
@@ -92,38 +139,59 @@ package final class RedisNamespace: Sendable {
             return names.map { _ in formerPrefix }
         }
 
-        let lookups = names.flatMap { name in
-            [RedisCommand("EXISTS", key: prefix + name), RedisCommand("EXISTS", key: formerPrefix + name)]
+        guard let candidates = try await findCandidates(among: names, on: client, timeout: timeout) else {
+            return chosen
         }
-        let replies = try await client.pipeline(lookups, timeout: timeout)
-        var former = [Int]()
-        var absent = [Int]()
-        // If Redis rejects the current key, the caller's own command reports that.
-        for index in names.indices where replies[2 * index].integer == 0 {
-            guard let exists = try Self.flag(in: replies[2 * index + 1]) else { return chosen }
-            if exists { former.append(index) } else { absent.append(index) }
-        }
+        let ownIndices = try await filterOwn(candidates.withFormerKey, of: names, on: client, timeout: timeout)
+        for index in ownIndices { chosen[index] = formerPrefix }
 
-        let checks = former.map {
-            RedisCommand(evaluateSource: Self.ownerScript, keys: [formerPrefix + names[$0]], arguments: [mark])
-        }
-        for (index, reply) in zip(former, try await client.pipeline(checks, timeout: timeout)) {
-            if try Self.flag(in: reply) == true { chosen[index] = formerPrefix }
-        }
-        if !absent.isEmpty, try await hasEarlierWorkers(on: backend ?? client, timeout: timeout) {
-            for index in absent { chosen[index] = formerPrefix }
+        if !candidates.withoutKey.isEmpty, try await hasEarlierWorkers(on: backend ?? client, timeout: timeout) {
+            for index in candidates.withoutKey { chosen[index] = formerPrefix }
         }
         return chosen
     }
 
-    private static let ownerScript = LuaLibrary.standard.script(PackageResources.is_own_lua)
+    /// Looks up both keys of each name. Returns nil if the user may no longer read former keys.
+    private func findCandidates(
+        among names: [String],
+        on client: RedisClient,
+        timeout: Duration?
+    ) async throws(RedisError) -> Candidates? {
+        let lookups = names.flatMap { name in
+            [RedisCommand("EXISTS", key: prefix + name), RedisCommand("EXISTS", key: formerPrefix + name)]
+        }
+        let replies = try await client.pipeline(lookups, timeout: timeout)
 
-    /// Reads a reply of 1 or 0. Nil if the user has just lost the permission for former keys.
-    private static func flag(in reply: RedisValue) throws(RedisError) -> Bool? {
-        guard let error = reply.firstError else { return reply.integer == 1 }
-        guard error.code == "NOPERM" else { throw .server(error) }
-        return nil
+        var candidates = Candidates()
+        // If Redis rejects the current key, the caller's own command reports that.
+        for index in names.indices where replies[2 * index].integer == 0 {
+            switch try FormerKeyReply(replies[2 * index + 1]) {
+            case .yes: candidates.withFormerKey.append(index)
+            case .no: candidates.withoutKey.append(index)
+            case .denied: return nil
+            }
+        }
+        return candidates
     }
+
+    /// Returns those of the indices whose name's former key does not have another app's mark.
+    private func filterOwn(
+        _ indices: [Int],
+        of names: [String],
+        on client: RedisClient,
+        timeout: Duration?
+    ) async throws(RedisError) -> [Int] {
+        let checks = indices.map {
+            RedisCommand(evaluateSource: Self.ownerScript, keys: [formerPrefix + names[$0]], arguments: [mark])
+        }
+        var ownIndices: [Int] = []
+        for (index, reply) in zip(indices, try await client.pipeline(checks, timeout: timeout)) {
+            if try FormerKeyReply(reply) == .yes { ownIndices.append(index) }
+        }
+        return ownIndices
+    }
+
+    private static let ownerScript = LuaLibrary.standard.script(PackageResources.is_own_lua)
 
     // MARK: Permissions
 
@@ -135,7 +203,7 @@ package final class RedisNamespace: Sendable {
         timeout: Duration? = nil
     ) async throws(RedisError) -> Bool {
         guard prefix != formerPrefix else { return false }
-        return try await permits(command, formerPrefix, name, on: client, timeout: timeout)
+        return try await permits(command, prefix: formerPrefix, name: name, on: client, timeout: timeout)
     }
 
     /// Whether the user may run the command on the name's current key or channel.
@@ -145,68 +213,46 @@ package final class RedisNamespace: Sendable {
         on client: RedisClient,
         timeout: Duration? = nil
     ) async throws(RedisError) -> Bool {
-        try await permits(command, prefix, name, on: client, timeout: timeout)
+        try await permits(command, prefix: prefix, name: name, on: client, timeout: timeout)
     }
 
     private func permits(
         _ command: String,
-        _ start: String,
-        _ name: String,
+        prefix: String,
+        name: String,
         on client: RedisClient,
         timeout: Duration?
     ) async throws(RedisError) -> Bool {
-        let question = "\(command) \(start)\(name.prefix { $0 != ":" && $0 != "-" })"
-        if let cached = state.withLock({ $0.permissions[question] }), cached.until > .now { return cached.isPermitted }
-        let isPermitted = try await client.permits(command, start + name, timeout: timeout)
-        state.withLock { $0.permissions[question] = (isPermitted, .now + .seconds(5)) }
+        // ACL rules apply to patterns, so all names of one kind share the result.
+        let kind = name.prefix { $0 != ":" && $0 != "-" }
+        let cacheKey = "\(command) \(prefix)\(kind)"
+        if let cached = state.withLock({ $0.permissions[cacheKey] }), cached.isFresh { return cached.value }
+
+        let isPermitted = try await client.permits(command, prefix + name, timeout: timeout)
+        state.withLock { $0.permissions[cacheKey] = CachedFlag(isPermitted, lifetime: Self.permissionLifetime) }
         return isPermitted
     }
 
     // MARK: Workers of earlier releases
 
     private func hasEarlierWorkers(on client: RedisClient, timeout: Duration?) async throws(RedisError) -> Bool {
-        if let cached = state.withLock({ $0.earlierWorkers }), cached.until > .now { return cached.areRunning }
+        if let cached = state.withLock({ $0.hasEarlierWorkers }), cached.isFresh { return cached.value }
+
         let command = RedisCommand("PUBSUB", "NUMSUB", revocationChannel, formatChannel)
         let replies =
             client.url.isCluster
-            ? try await client.askReachableNodes(command, timeout: .seconds(1))
+            ? try await client.askReachableNodes(command, timeout: Self.nodeTimeout)
             : try await client.pipeline([command], timeout: timeout)
-        let areRunning = replies.contains { reply in
-            let counts = reply.array?.compactMap(\.integer) ?? []
-            return counts.count == 2 && counts[0] > counts[1]
-        }
-        // The longer time covers a worker that restarts or reconnects.
-        state.withLock { $0.earlierWorkers = (areRunning, .now + .seconds(areRunning ? 60 : 5)) }
+        let areRunning = replies.contains(where: Self.showsEarlierWorkers)
+
+        let lifetime = areRunning ? Self.earlierWorkersLifetime : Self.noEarlierWorkersLifetime
+        state.withLock { $0.hasEarlierWorkers = CachedFlag(areRunning, lifetime: lifetime) }
         return areRunning
     }
-}
 
-extension RedisClient {
-    /// Whether the user may run a command with one key or channel; true if the server cannot say. Unlike an attempt, this
-    /// adds nothing to the server's ACL log.
-    package func permits(_ command: String, _ name: String, timeout: Duration? = nil) async throws(RedisError) -> Bool {
-        let question = RedisCommand(evaluateSource: .permits, keys: [], arguments: [command, name])
-        return try await pipeline([question], timeout: timeout).first?.integer != 0
-    }
-
-    /// Asks the primaries and the replicas of a cluster, because a subscriber may be connected to any of them.
-    fileprivate func askReachableNodes(
-        _ command: RedisCommand,
-        timeout: Duration
-    ) async throws(RedisError) -> [RedisValue] {
-        let entries = try await pipeline([RedisCommand("CLUSTER", "SLOTS")]).first?.array ?? []
-        let single = entries.compactMap(\.array).flatMap { fields in
-            fields.dropFirst(2).map { RedisValue.array([fields[0], fields[1], $0]) }
-        }
-        let cached = url.servers.first ?? ServerAddress("localhost", 6379)
-        var replies: [RedisValue] = []
-        for node in Set((RedisSlotRange.list(.array(single), from: cached) ?? []).map(\.node)) {
-            var server = url
-            server.endpoint = .tcp(host: node.host, port: node.port)
-            let client = RedisClient(url: server)
-            defer { client.close() }
-            if let reply = try? await client.send(command, timeout: timeout) { replies.append(reply) }
-        }
-        return replies
+    /// Whether a reply to `PUBSUB NUMSUB` counts more subscribers of `revocationChannel` than of `formatChannel`.
+    private static func showsEarlierWorkers(_ reply: RedisValue) -> Bool {
+        let counts = reply.array?.compactMap(\.integer) ?? []
+        return counts.count == 2 && counts[0] > counts[1]
     }
 }

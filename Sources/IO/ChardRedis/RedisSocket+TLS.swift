@@ -15,19 +15,23 @@ extension RedisSocket {
     /// - Returns: Whether commands can be sent; always true without TLS.
     func handshake() throws(Failure) -> Bool {
         guard let tls else { return true }
-        repeat {
+        while true {
             let result = Result { () throws(TLSError) in try tls.handshake() }
             // Also after an error, so that the server gets the alert. A broken socket is detected after its remaining
             // input is read.
             _ = try? flush(tls)
-            do throws(TLSError) { if try result.get() { return true } } catch { throw Failure(error) }
-        } while try take(from: read(), for: tls)
-        return false
+            let isComplete = try result.mapError { Failure($0) }.get()
+            if isComplete { return true }
+
+            let count = try read()
+            guard count > 0 else { return false }
+            passInput(count: count, to: tls)
+        }
     }
 
-    private func take(from count: Int, for tls: TLSSession) -> Bool {
+    /// Passes the bytes that were just read into the buffer to the TLS session.
+    private func passInput(count: Int, to tls: TLSSession) {
         tls.receive(UnsafeRawBufferPointer(rebasing: buffer[..<count]))
-        return count > 0
     }
 
     /// Sends one record at a time. The server cannot read a partly written record, so its bytes do not count as sent.
@@ -69,7 +73,7 @@ extension RedisSocket {
     ///
     /// - Returns: Why the stream has ended, if it has. Earlier bytes stay valid.
     func open(_ count: Int, sealedBy tls: TLSSession) throws(Failure) -> Failure? {
-        _ = take(from: count, for: tls)
+        passInput(count: count, to: tls)
         while true {
             let reading: TLSSession.Reading
             do throws(TLSError) { reading = try tls.read(into: buffer) } catch { return Failure(error) }

@@ -5,7 +5,12 @@ import DequeModule
 ///
 /// Commands can be pipelined, and replies are taken in order. After an error the stream must not be used again.
 package final class RedisStream {
-    /// Where the server is, for people.
+    /// How long the sentinels get to name the master in `isFormerMaster`.
+    private static let sentinelTimeout = Duration.milliseconds(600)
+    /// `isFormerMaster` picks one of these attempt numbers, so that it begins with a random sentinel.
+    private static let sentinelAttempts = 0..<1000
+
+    /// The server's address, for messages.
     package let endpoint: String
     private let url: RedisURL
     private let address: RedisAddress
@@ -87,29 +92,38 @@ package final class RedisStream {
     package func nextReply() throws(RedisError) -> RedisValue {
         while true {
             if let reply = replies.popFirst() { return reply }
-            guard socket.isReady(for: .read, until: .now.advanced(by: timeout)) else { throw silence }
+            guard socket.isReady(for: .read, until: .now.advanced(by: timeout)) else { throw timeoutError }
             try receive()
         }
     }
 
     /// Throws if the server has owed a reply since `start`, and has sent nothing for too long.
     package func checkSilence(since start: MonotonicTime) throws(RedisError) {
-        guard max(start, lastInput).advanced(by: timeout) <= .now else { return }
+        guard hasTimedOut(since: start) else { return }
         // This thread may itself have been held up.
         try receive()
-        if max(start, lastInput).advanced(by: timeout) <= .now { throw silence }
+        if hasTimedOut(since: start) { throw timeoutError }
     }
 
     /// Whether the sentinels name another master. A former master accepts writes until they have reconfigured it.
+    ///
+    /// Reading this asks the sentinels, and blocks until they respond.
     package var isFormerMaster: Bool {
-        guard case .sentinel(let sentinels) = url.endpoint,
-            let found = try? sentinels.findMaster(attempt: .random(in: 0..<1000), limit: .milliseconds(600))
-        else { return false }
-        return !found.contains(address)
+        guard case .sentinel(let sentinels) = url.endpoint else { return false }
+        let attempt = Int.random(in: Self.sentinelAttempts)
+        guard let master = try? sentinels.findMaster(attempt: attempt, limit: Self.sentinelTimeout) else {
+            return false
+        }
+        return !master.contains(address)
     }
 
-    private var silence: RedisError { .lost(endpoint: endpoint, reason: "no response for \(timeout.inSeconds) s") }
+    private func hasTimedOut(since start: MonotonicTime) -> Bool {
+        max(start, lastInput).advanced(by: timeout) <= .now
+    }
 
+    private var timeoutError: RedisError { .lost(endpoint: endpoint, reason: "no response for \(timeout.inSeconds) s") }
+
+    /// Sends the login commands, and checks their replies.
     private func greet(_ greeting: RedisGreeting) throws(RedisError) {
         var loss: RedisError?
         do { try write(greeting.bytes) } catch { loss = error }
@@ -126,12 +140,18 @@ package final class RedisStream {
             if let failure = greeting.failure(of: step, answer: reply) { throw failure }
         }
 
-        guard let loss else { return }
-        guard case .lost(_, let reason) = loss else { throw loss }
-        let advice = url.tls == nil && !url.servers.isEmpty ? "; if the server uses TLS, use a rediss URL" : ""
-        throw .notConnected(endpoint: endpoint, reason: reason + advice)
+        if let loss { throw loginError(for: loss) }
     }
 
+    /// Converts the loss of a connection during the login to a failure to connect.
+    private func loginError(for error: RedisError) -> RedisError {
+        guard case .lost(_, let reason) = error else { return error }
+        let mayNeedTLS = url.tls == nil && !url.servers.isEmpty
+        let advice = mayNeedTLS ? "; if the server uses TLS, use a rediss URL" : ""
+        return .notConnected(endpoint: endpoint, reason: reason + advice)
+    }
+
+    /// Connects to the first of the route's addresses that works.
     private static func connect(
         _ route: RedisRoute,
         limit: Duration
@@ -140,20 +160,24 @@ package final class RedisStream {
         for address in route.addresses {
             do throws(RedisSocket.Failure) {
                 let socket = try RedisSocket(connectingTo: address, tls: route.tls)
-                let end = MonotonicTime.now.advanced(by: limit)
-                try socket.wait(for: .write, until: end)
-                if let failure = socket.connectionFailure { throw failure }
-                while try !socket.handshake() {
-                    guard socket.isReady(for: .read, until: end) else {
-                        let text = "the server accepted the connection, but the TLS handshake timed out"
-                        throw RedisSocket.Failure(TLSError(text, .noTLS))
-                    }
-                }
+                try waitUntilConnected(socket, deadline: .now.advanced(by: limit))
                 return (address, socket)
             } catch {
                 reason = error.reason
             }
         }
         throw LookupFailure(reason: reason)
+    }
+
+    /// Waits for the connection and for its TLS handshake, if it has one.
+    private static func waitUntilConnected(_ socket: RedisSocket, deadline: MonotonicTime) throws(RedisSocket.Failure) {
+        try socket.wait(for: .write, until: deadline)
+        if let failure = socket.connectionFailure { throw failure }
+        while try !socket.handshake() {
+            guard socket.isReady(for: .read, until: deadline) else {
+                let text = "the server accepted the connection, but the TLS handshake timed out"
+                throw RedisSocket.Failure(TLSError(text, .noTLS))
+            }
+        }
     }
 }

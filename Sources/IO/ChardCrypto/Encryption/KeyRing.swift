@@ -30,8 +30,17 @@ package final class KeyRing: Sendable {
         /// Why the file could not be read the last time, so that the same problem is reported only once.
         var problem: String?
         var report: (@Sendable (String) -> Void)?
+
+        /// Switches to the keys of the file, and drops the subkeys of the previous ones.
+        mutating func adopt(_ newKeys: [EncryptionKey]) {
+            guard newKeys != keys else { return }
+            keys = newKeys
+            current = Subkey(of: newKeys[0])
+            derived = [:]
+        }
     }
 
+    private static let rereadInterval = Duration.seconds(1)
     private static let maxSubkeyUses = 1 << 24
     private static let maxCachedSubkeys = 4096
     /// All rings of this process.
@@ -54,7 +63,7 @@ package final class KeyRing: Sendable {
             rings.append(ring)
             return ring
         }
-        ring.state.withLock { Self.adopt(keys, &$0) }
+        ring.state.withLock { $0.adopt(keys) }
         return ring
     }
 
@@ -125,7 +134,7 @@ package final class KeyRing: Sendable {
         let (value, problem) = state.withLock { state in
             var problem: String?
             if forceReread || state.nextRead < now {
-                state.nextRead = now.advanced(by: .seconds(1))
+                state.nextRead = now.advanced(by: Self.rereadInterval)
                 problem = reread(&state)
             }
             return (body(&state), problem)
@@ -138,7 +147,7 @@ package final class KeyRing: Sendable {
     /// Reads the file again. Returns a problem if there is one that has not been reported yet.
     private func reread(_ state: inout State) -> String? {
         do {
-            Self.adopt(try EncryptionKeyFile(path: path).keys, &state)
+            state.adopt(try EncryptionKeyFile(path: path).keys)
             state.problem = nil
             return nil
         } catch {
@@ -146,12 +155,5 @@ package final class KeyRing: Sendable {
             state.problem = error.description
             return isNew ? error.description : nil
         }
-    }
-
-    private static func adopt(_ keys: [EncryptionKey], _ state: inout State) {
-        guard keys != state.keys else { return }
-        state.keys = keys
-        state.current = Subkey(of: keys[0])
-        state.derived = [:]
     }
 }
