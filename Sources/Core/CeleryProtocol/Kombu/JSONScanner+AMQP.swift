@@ -21,6 +21,12 @@ extension JSONScanner {
         return true
     }
 
+    /// Whether the bytes at the current position begin with `text`.
+    @inline(__always)
+    private func isAt(_ text: String) -> Bool {
+        holds(text, at: position..<position + text.utf8.count)
+    }
+
     /// Appends the string at the current position without its escapes, and returns where it is in `output`.
     mutating func appendString(to output: inout [UInt8]) throws(JSONError) -> Range<Int> {
         let quote = position
@@ -34,7 +40,7 @@ extension JSONScanner {
         return start..<output.count
     }
 
-    /// Reads any value as Python's `int` would; 0 if that fails.
+    /// Reads any value as Python's `int` would; 0 if that fails. A fraction is limited to the range of a priority.
     mutating func lenientInt() throws(JSONError) -> Int {
         if let number = plainInt() { return number }
         let start = position
@@ -42,7 +48,7 @@ extension JSONScanner {
         return switch try? JSONParser.parse(bytes, range: start..<position) {
         case .int(let number)?: number
         case .string(let text)?: Int(text) ?? 0
-        case .double(let number)? where number.isFinite: Int(max(0, min(number, 255)))
+        case .double(let number)? where number.isFinite: Int(max(0, min(number, Double(UInt8.max))))
         default: 0
         }
     }
@@ -50,7 +56,7 @@ extension JSONScanner {
     /// Reads one of kombu's envelopes. Nil, without moving, for anything else.
     mutating func envelope() throws(JSONError) -> CeleryValue? {
         let start = position
-        guard holds(#"{"__type__""#, at: start..<start + 11) else { return nil }
+        guard isAt(#"{"__type__""#) else { return nil }
         try skipValue(depth: 1)
         if let value = try? JSONParser.parse(bytes, range: start..<position) { return value }
         position = start
@@ -78,13 +84,16 @@ extension JSONScanner {
             return try finishLongEntry(name, in: &table, depth: depth)
         }
         table[name.lowerBound - 1] = length
-        if depth == 0, byte == ASCII.openBrace, Self.textHeaders.contains(where: { table[name].elementsEqual($0.utf8) })
-        {
+        if depth == 0, byte == ASCII.openBrace, Self.isTextHeader(table[name]) {
             let start = position
             if let text = try envelope()?.headerText { return AMQPTable.appendText(text.utf8, into: &table) }
             position = start
         }
         try appendValue(to: &table, depth: depth)
+    }
+
+    private static func isTextHeader(_ name: ArraySlice<UInt8>) -> Bool {
+        textHeaders.contains { name.elementsEqual($0.utf8) }
     }
 
     /// Replaces the name at the end of the table with its alias, and appends the value. See `LongName`.
@@ -142,7 +151,7 @@ extension JSONScanner {
     private mutating func appendObject(to table: inout [UInt8], depth: Int) throws(JSONError) {
         try check(depth: depth)
         let brace = position
-        if holds(#"{"__type__": "base64""#, at: brace..<brace + 21), case .bytes(let data)? = try envelope() {
+        if isAt(#"{"__type__": "base64""#), case .bytes(let data)? = try envelope() {
             return AMQPTable.appendText(data, into: &table)
         }
         position = brace

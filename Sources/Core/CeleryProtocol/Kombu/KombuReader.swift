@@ -26,6 +26,9 @@ package struct KombuReader {
         var tag: UInt64 = 0
     }
 
+    /// The maximum length of an AMQP short string.
+    private static var maxTextBytes: Int { 255 }
+
     private var fields = Fields()
     /// The decoded strings of the current message, one after the other.
     private var texts: [UInt8] = []
@@ -74,7 +77,7 @@ package struct KombuReader {
         scanner.skipSpace()
         var hasMore = try scanner.openObject()
         while hasMore {
-            let key = try scanner.skipKey() ?? 0..<0
+            let key = try Self.readKey(&scanner)
             if scanner.byte == ASCII.lowerN {
                 try scanner.word("null")
             } else if scanner.holds("body", at: key) {
@@ -91,7 +94,7 @@ package struct KombuReader {
             } else if scanner.holds("content-encoding", at: key) {
                 fields.raw.contentEncoding = try requireText(&scanner)
             } else {
-                try skipNotingRedelivery(key, &scanner)
+                try skipNotingRedelivery(key, in: &scanner)
             }
             hasMore = try scanner.another(before: ASCII.closeBrace)
         }
@@ -103,7 +106,9 @@ package struct KombuReader {
         var hasMore = try scanner.openObject()
         while hasMore {
             let start = scanner.position
-            if try !readProperty(try scanner.skipKey() ?? 0..<0, &scanner) {
+            let key = try Self.readKey(&scanner)
+            if try !readProperty(key, from: &scanner) {
+                // AMQP has no field for the property, so it is read again as a table entry.
                 scanner.position = start
                 try scanner.appendEntry(to: &customProperties, depth: 1)
             }
@@ -112,7 +117,7 @@ package struct KombuReader {
     }
 
     /// Reads one property. Returns false if AMQP has no field for the property or its value.
-    private mutating func readProperty(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) -> Bool {
+    private mutating func readProperty(_ key: Range<Int>, from scanner: inout JSONScanner) throws(JSONError) -> Bool {
         func keep(_ text: Range<Int>?, in field: inout Range<Int>?) -> Bool {
             field = text
             return text != nil
@@ -121,33 +126,26 @@ package struct KombuReader {
         if scanner.holds("delivery_info", at: key) {
             try readDeliveryInfo(&scanner)
         } else if scanner.holds("delivery_tag", at: key) {
-            let start = scanner.position
-            try scanner.skipValue(depth: 2)
-            let json = scanner.bytes
-            var hash = FNV1a()
-            hash.add(json.span.extracting(start..<scanner.position))
-            fields.tag = hash.value
+            fields.tag = try Self.readDigest(&scanner)
         } else if scanner.holds("body_encoding", at: key) {
-            guard scanner.byte == ASCII.quote else { return (try? scanner.word("null")) != nil }
-            fields.isBase64 = (try? scanner.word(#""base64""#)) != nil
-            guard fields.isBase64 else { throw scanner.error("body_encoding is not base64") }
+            return try readBodyEncoding(&scanner)
         } else if scanner.holds("priority", at: key) {
             fields.raw.priority = UInt8(clamping: try scanner.lenientInt())
         } else if scanner.holds("delivery_mode", at: key) {
             fields.raw.deliveryMode = scanner.plainInt().flatMap(UInt8.init(exactly:))
             return fields.raw.deliveryMode != nil
         } else if scanner.holds("correlation_id", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.correlationID)
+            return keep(try readText(&scanner), in: &fields.raw.correlationID)
         } else if scanner.holds("reply_to", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.replyTo)
+            return keep(try readText(&scanner), in: &fields.raw.replyTo)
         } else if scanner.holds("expiration", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.expiration)
+            return keep(try readText(&scanner), in: &fields.raw.expiration)
         } else if scanner.holds("message_id", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.messageID)
+            return keep(try readText(&scanner), in: &fields.raw.messageID)
         } else if scanner.holds("type", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.type)
+            return keep(try readText(&scanner), in: &fields.raw.type)
         } else if scanner.holds("app_id", at: key) {
-            return keep(try text(&scanner), in: &fields.raw.appID)
+            return keep(try readText(&scanner), in: &fields.raw.appID)
         } else if scanner.holds("timestamp", at: key) {
             fields.raw.timestamp = scanner.plainInt().flatMap(UInt64.init(exactly:))
             return fields.raw.timestamp != nil
@@ -157,23 +155,49 @@ package struct KombuReader {
         return true
     }
 
+    /// Skips a key, and returns its range. A key with escapes gets an empty range, which matches no name.
+    @inline(__always)
+    private static func readKey(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int> {
+        try scanner.skipKey() ?? 0..<0
+    }
+
+    /// Skips a value, and returns a digest of its JSON.
+    @inline(__always)
+    private static func readDigest(_ scanner: inout JSONScanner) throws(JSONError) -> UInt64 {
+        let start = scanner.position
+        try scanner.skipValue(depth: 2)
+        let json = scanner.bytes
+        var hash = FNV1a()
+        hash.add(json.span.extracting(start..<scanner.position))
+        return hash.value
+    }
+
+    /// Reads `body_encoding`. Returns false if it is neither a string nor null.
+    @inline(__always)
+    private mutating func readBodyEncoding(_ scanner: inout JSONScanner) throws(JSONError) -> Bool {
+        guard scanner.byte == ASCII.quote else { return (try? scanner.word("null")) != nil }
+        fields.isBase64 = (try? scanner.word(#""base64""#)) != nil
+        guard fields.isBase64 else { throw scanner.error("body_encoding is not base64") }
+        return true
+    }
+
     private mutating func readDeliveryInfo(_ scanner: inout JSONScanner) throws(JSONError) {
         guard scanner.byte == ASCII.openBrace else { return try scanner.skipValue(depth: 2) }
         var hasMore = try scanner.openObject()
         while hasMore {
-            let key = try scanner.skipKey() ?? 0..<0
+            let key = try Self.readKey(&scanner)
             if scanner.byte == ASCII.quote, scanner.holds("exchange", at: key) {
                 fields.exchange = try scanner.appendString(to: &texts)
             } else if scanner.byte == ASCII.quote, scanner.holds("routing_key", at: key) {
                 fields.routingKey = try scanner.appendString(to: &texts)
             } else {
-                try skipNotingRedelivery(key, &scanner)
+                try skipNotingRedelivery(key, in: &scanner)
             }
             hasMore = try scanner.another(before: ASCII.closeBrace)
         }
     }
 
-    private mutating func skipNotingRedelivery(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) {
+    private mutating func skipNotingRedelivery(_ key: Range<Int>, in scanner: inout JSONScanner) throws(JSONError) {
         if scanner.byte == ASCII.lowerT, scanner.holds("redelivered", at: key) { fields.isRedelivered = true }
         try scanner.skipValue(depth: 2)
     }
@@ -181,7 +205,7 @@ package struct KombuReader {
     /// Appends a string value to `texts`, and returns its range.
     ///
     /// - Returns: Nil if the value is not a string of at most 255 bytes. The scanner's position is then undefined.
-    private mutating func text(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int>? {
+    private mutating func readText(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int>? {
         let start = texts.count
         if scanner.byte == ASCII.quote {
             _ = try scanner.appendString(to: &texts)
@@ -190,11 +214,11 @@ package struct KombuReader {
         } else {
             return nil
         }
-        return texts.count - start <= 255 ? start..<texts.count : nil
+        return texts.count - start <= Self.maxTextBytes ? start..<texts.count : nil
     }
 
     private mutating func requireText(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int> {
-        guard let text = try text(&scanner) else { throw scanner.error("expected a string of at most 255 bytes") }
+        guard let text = try readText(&scanner) else { throw scanner.error("expected a string of at most 255 bytes") }
         return text
     }
 

@@ -2,6 +2,9 @@ import ChardIO
 import Foundation
 
 /// A connection's `tls` block, combined with the blocks that it inherits from.
+///
+/// A section reads its block with `SettingsReader.tlsBlock(over:)`. Each key that the block does not set comes from the
+/// enclosing section's block, if one is passed, and otherwise from the top-level block.
 package struct TLSBlock: Sendable, Hashable {
     package var settings = TLSSettings()
     /// Whether any block sets something, the shared one included.
@@ -20,8 +23,10 @@ package struct TLSBlock: Sendable, Hashable {
         isSet = reader.setsAny(keys.all)
     }
 
+    /// Reads a block that overrides `inherited` key by key.
+    ///
     /// - Parameter reader: The block's own section.
-    init(reading reader: SettingsReader, over inherited: TLSBlock) {
+    package init(reading reader: SettingsReader, over inherited: TLSBlock) {
         self = inherited
         settings.read(reader)
         if reader.setsAny(ConfigKeys.TLS.all) {
@@ -40,16 +45,10 @@ package struct TLSBlock: Sendable, Hashable {
 }
 
 extension TLSSettings {
-    /// Reads a `tls` section on top of the shared one.
-    package init(reading reader: SettingsReader) {
-        self = reader.context.tls
-        read(reader)
-    }
-
     fileprivate mutating func read(_ reader: SettingsReader) {
         let keys = ConfigKeys.TLS.self
         if let value = reader.given(keys.authority) {
-            authorityPath = value.text == "system" ? nil : Self.file(reader, keys.authority)
+            authorityPath = value.text == "system" ? nil : Self.readPath(reader, key: keys.authority)
         }
         readCertificateAndKey(reader)
         if let verifies = reader.flag(keys.verify) {
@@ -70,16 +69,22 @@ extension TLSSettings {
         let key = reader.given(keys.key)
         guard certificate != nil || key != nil else { return }
 
-        certificatePath = Self.file(reader, keys.certificate)
-        keyPath = Self.file(reader, keys.key)
-        let hasCertificate = certificate?.isNone == false
-        let hasKey = key?.isNone == false
+        certificatePath = Self.readPath(reader, key: keys.certificate)
+        keyPath = Self.readPath(reader, key: keys.key)
+        let hasCertificate = Self.namesFile(certificate)
+        let hasKey = Self.namesFile(key)
         if hasKey, !hasCertificate { reader.problem("needs \(keys.certificate.name) as well", keys.key) }
         if hasCertificate, !hasKey { reader.problem("needs \(keys.key.name) as well", keys.certificate) }
     }
 
+    /// Whether a setting is present and is not `none`, which removes an inherited file.
+    private static func namesFile(_ value: SettingsReader.Value?) -> Bool {
+        guard let value else { return false }
+        return !value.isNone
+    }
+
     /// Reads the path of a file, and reports a problem if the file is not readable.
-    private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
+    private static func readPath(_ reader: SettingsReader, key: ConfigKey) -> String? {
         guard let value = reader.keyFilePath(key) else { return nil }
         guard FileManager.default.isReadableFile(atPath: value.text) else {
             reader.problem("cannot read the file \(value.quoted); check its path and permissions", key, at: value)

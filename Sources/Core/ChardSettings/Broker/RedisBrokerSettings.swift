@@ -72,10 +72,13 @@ package struct RedisBrokerSettings: Sendable, Hashable {
 }
 
 extension RedisBrokerSettings {
+    private static var maxPriority: UInt8 { 9 }
+
     /// The step whose list holds messages of this priority.
     ///
-    /// kombu limits a priority to 9 and rounds it down to a step. A priority below all steps gets the last step.
+    /// kombu limits a priority to `maxPriority` and rounds it down to a step. A priority below all steps gets the last
+    /// step.
     package func step(of priority: UInt8) -> Int {
-        prioritySteps.last { $0 <= min(priority, 9) } ?? prioritySteps.last ?? 0
+        prioritySteps.last { $0 <= min(priority, Self.maxPriority) } ?? prioritySteps.last ?? 0
     }
 }

@@ -12,27 +12,28 @@ public struct FlowSettings: Sendable, Hashable {
 
     package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Task.self
-        concurrency = Self.setting(reader, keys.concurrency) { ConcurrencyLimit(reading: reader, below: $0) }
-        unique = Self.setting(reader, keys.unique) { Uniqueness(reading: reader, below: $0) }
-        debounce = Self.setting(reader, keys.debounce) { Debounce(reading: reader, below: $0) }
-        throttle = Self.setting(reader, keys.throttle, mayBeList: true) { Throttle(reading: reader, below: $0) }
+        concurrency = Self.readRule(reader, key: keys.concurrency) { ConcurrencyLimit(reading: reader, below: $0) }
+        unique = Self.readRule(reader, key: keys.unique) { Uniqueness(reading: reader, below: $0) }
+        debounce = Self.readRule(reader, key: keys.debounce) { Debounce(reading: reader, below: $0) }
+        throttle = Self.readRule(reader, key: keys.throttle, mayBeList: true) { Throttle(reading: reader, below: $0) }
         fair = Self.fair(reader)
     }
 
     static func fair(_ reader: SettingsReader) -> OptionalSetting<Fairness>? {
-        setting(reader, ConfigKeys.Queue.fair, mayBeList: true) { Fairness(reading: reader, below: $0) }
+        readRule(reader, key: ConfigKeys.Queue.fair, mayBeList: true) { Fairness(reading: reader, below: $0) }
     }
 
     /// Reads one rule with `read`, unless its value is `none` or `false`, which turn off what a lower layer sets.
-    private static func setting<Value>(
+    private static func readRule<Value>(
         _ reader: SettingsReader,
-        _ key: ConfigKey,
+        key: ConfigKey,
         mayBeList: Bool = false,
         _ read: (ConfigKey) -> Value?
     ) -> OptionalSetting<Value>? {
         reader.accept(key, .noneWord, .falseWord)
-        let isSingle = !reader.isMap(key) && !(mayBeList && reader.node(key)?.node.sequence != nil)
-        if isSingle, let value = reader.value(key), value.isNone || value.text == "false" { return .off }
+        let isList = mayBeList && reader.node(key)?.node.sequence != nil
+        let isScalar = !reader.isMap(key) && !isList
+        if isScalar, let value = reader.value(key), value.isNone || value.text == "false" { return .off }
         return read(key).map { .on($0) }
     }
 

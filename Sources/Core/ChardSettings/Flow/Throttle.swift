@@ -12,15 +12,17 @@ public struct Throttle: Sendable, Hashable {
         /// Parses a rate. Returns nil if the text is not a valid rate.
         public init?(_ text: String) {
             let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(\.trimmed)
-            guard parts.count == 2, parts[1].last?.isLetter == true, let count = Int(parts[0]) else { return nil }
-
-            // A unit on its own, as in `10/s`, means one of that unit.
-            let periodText = parts[1].first?.isLetter == true ? "1" + parts[1] : parts[1]
-            guard let period = Duration(settingText: periodText), Self.counts.contains(count),
-                Self.periods.contains(period)
-            else { return nil }
+            guard parts.count == 2 else { return nil }
+            guard let count = Int(parts[0]), Self.counts.contains(count) else { return nil }
+            guard let period = Self.period(from: parts[1]), Self.periods.contains(period) else { return nil }
             self.count = count
             self.period = period
+        }
+
+        /// Parses a period, which must have a unit. A unit on its own, as in `10/s`, means one of that unit.
+        private static func period(from text: String) -> Duration? {
+            guard let first = text.first, let last = text.last, last.isLetter else { return nil }
+            return Duration(settingText: first.isLetter ? "1" + text : text)
         }
 
         public var description: String {
@@ -70,12 +72,12 @@ public struct Throttle: Sendable, Hashable {
         guard let section = reader.sectionOrValue(key, known: keys.all) else { return nil }
         guard case .section(let section) = section else {
             self.init()
-            rates = Self.rates(reader, key)
+            rates = Self.readRates(reader, key: key)
             return
         }
         self.init(name: section.ruleName(keys.name))
         self.key = section.values(keys.key)?.map(\.text) ?? []
-        rates = Self.rates(section, keys.rate)
+        rates = Self.readRates(section, key: keys.rate)
         if let cost = readCost(section) { self.cost = cost }
     }
 
@@ -94,7 +96,7 @@ public struct Throttle: Sendable, Hashable {
         return .fixed(number)
     }
 
-    private static func rates(_ reader: SettingsReader, _ key: ConfigKey) -> [Rate] {
+    private static func readRates(_ reader: SettingsReader, key: ConfigKey) -> [Rate] {
         var rates: [Rate] = []
         for value in reader.values(key) ?? [] {
             guard let rate = Rate(value.text) else {

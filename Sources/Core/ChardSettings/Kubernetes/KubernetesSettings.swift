@@ -11,34 +11,46 @@ package struct KubernetesSettings: Sendable {
     /// The pod that this process runs in, or nil outside Kubernetes.
     package var pod: Pod?
 
+    /// The maximum length of a DNS subdomain.
+    private static let maxNameLength = 253
+
     init() {}
 
     init(reading reader: SettingsReader) {
         let keys = ConfigKeys.Kubernetes.self
         pod = reader.context.pod
-        url = Self.url(reader) ?? pod?.apiURL
+        url = Self.readURL(reader) ?? pod?.apiURL
         namespace = reader.objectName(keys.namespace) ?? pod?.namespace
 
         let isPlain = url?.hasPrefix("http://") ?? false
+        // The service account's token is never sent in clear text.
         let account = pod == nil || isPlain ? nil : Pod.serviceAccount
         tokenFile = reader.text(keys.tokenFile)?.text ?? account.map { "\($0)/token" }
 
         let block = reader.section(keys.tls, known: ConfigKeys.TLS.all)
-        var tls = TLSSettings(reading: block)
-        // The API server has its own CA, and would treat the shared client certificate as an attempt to log in.
-        if !block.has(ConfigKeys.TLS.authority), let account { tls.authorityPath = "\(account)/ca.crt" }
+        let settings = Self.readTLS(block, serviceAccount: account)
+        if isPlain, block.setsAny(ConfigKeys.TLS.all) {
+            reader.problem("has no effect with an http:// URL; use https:// in kubernetes.url", keys.tls)
+        }
+        tls = isPlain ? nil : settings
+        if reader.has(keys.url) { reader.noteConnection(tls) }
+    }
+
+    /// Reads the `tls` block, without inheriting what does not suit the API server. That server has its own CA, and
+    /// would treat the shared client certificate as an attempt to log in.
+    ///
+    /// - Parameter serviceAccount: The folder of the service account's files, if they are used.
+    private static func readTLS(_ block: SettingsReader, serviceAccount: String?) -> TLSSettings {
+        var tls = TLSBlock(reading: block, over: block.context.sharedTLS).settings
+        if !block.has(ConfigKeys.TLS.authority), let serviceAccount { tls.authorityPath = "\(serviceAccount)/ca.crt" }
         if !block.has(ConfigKeys.TLS.certificate) {
             tls.certificatePath = nil
             tls.keyPath = nil
         }
-        if isPlain, ConfigKeys.TLS.all.contains(where: block.has) {
-            reader.problem("has no effect with an http:// URL; use https:// in kubernetes.url", keys.tls)
-        }
-        self.tls = isPlain ? nil : tls
-        if reader.has(keys.url) { reader.noteConnection(self.tls) }
+        return tls
     }
 
-    private static func url(_ reader: SettingsReader) -> String? {
+    private static func readURL(_ reader: SettingsReader) -> String? {
         guard let value = reader.text(ConfigKeys.Kubernetes.url) else { return nil }
         let isValid = value.text.allSatisfy { $0.isASCII && !$0.isWhitespace && !"@?#".contains($0) }
         guard isValid, value.text.prefixMatch(of: /https?:\/\/[^\/]/) != nil else {
@@ -52,7 +64,7 @@ package struct KubernetesSettings: Sendable {
     /// Whether Kubernetes accepts the name for an object, which must be a DNS subdomain as in RFC 1123.
     package static func isObjectName(_ name: String) -> Bool {
         let allowedBytes = "abcdefghijklmnopqrstuvwxyz0123456789-.".utf8
-        guard name.utf8.count <= 253, name.utf8.allSatisfy(allowedBytes.contains) else { return false }
+        guard name.utf8.count <= maxNameLength, name.utf8.allSatisfy(allowedBytes.contains) else { return false }
 
         let labels = name.split(separator: ".", omittingEmptySubsequences: false)
         return labels.allSatisfy { !$0.isEmpty && $0.first != "-" && $0.last != "-" }

@@ -76,58 +76,25 @@ package struct AppSettings: Sendable {
         environment.filter { name, _ in !urlVariables.contains(where: name.hasPrefix) }
     }
 
-    /// Returns the file's settings merged on top of the app's.
+    /// Merges the file's settings on top of the app's, and sets `keepsKombuOrder` accordingly.
     mutating func layered(below file: Node?) -> Node {
-        let queueSections = (file?["queues"]?.mapping?.map(\.value) ?? []) + [file?["defaults"]].compactMap(\.self)
-        keepsKombuOrder = broker.isRedis && queueSections.allSatisfy { $0[ConfigKeys.Queue.priority.name] == nil }
-
-        var base = manifest.settings
-        var file = file
-        // A URL that the app has from the command line or the environment overrides the file's.
-        for section in manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
-            file?[section]?.mapping?["url"] = nil
-            file?[section]?.mapping?["urls"] = nil
-        }
-        Self.adapt(&base, to: file)
-        return Self.merged(Self.node(.map(base)), file)
-    }
-
-    /// Removes the app's settings that would conflict with the file's, and adds the file's queues to those that are
-    /// consumed.
-    private static func adapt(_ base: inout CeleryMap, to file: Node?) {
-        func remove(_ key: String, from section: String) {
-            guard var map = base[section]?.mapValue else { return }
-            map[key] = nil
-            base[section] = .map(map)
-        }
-
-        if file?["broker"]?["urls"] != nil || file?["broker"]?["url"] != nil {
-            for key in ["url", "urls"] { remove(key, from: "broker") }
-        }
-        if file?["defaults"]?["prefetch"] != nil { remove("prefetch_multiplier", from: "worker") }
-
-        var fileQueues = file?["queues"]?.mapping?.keys.compactMap(\.string) ?? []
-        if let partitions = file?["partitions"], !partitions.isNull {
-            let exchange = partitions["exchange"]?.string ?? PartitionSettings().exchange
-            remove(exchange, from: "queues")
-            fileQueues.append(exchange)
-        }
-        if var worker = base["worker"]?.mapValue, let queues = worker["queues"]?.arrayValue {
-            worker["queues"] = .array(queues + fileQueues.map(CeleryValue.string))
-            base["worker"] = .map(worker)
-        }
+        keepsKombuOrder = broker.isRedis && !Self.setsQueuePriority(file)
+        return Self.merge(file: file, over: manifest)
     }
 
     // MARK: Checks
 
     /// Checks that the final settings agree with the app's, which the app's child processes continue to use.
+    ///
+    /// It also sets `sharesBackend` and `notes`, which depend on the final settings.
     mutating func check(_ final: WorkerConfiguration, _ context: SettingsContext) {
-        checkBroker(final, context)
-        checkEncryptionAndSigning(final, context)
-        checkResultBackend(final.resultBackend, context)
+        checkBroker(final, context: context)
+        checkEncryptionAndSigning(final, context: context)
+        recordResultBackend(final.resultBackend)
+        if final.resultBackend.url == nil { rejectTasksThatNeedRedis(context: context) }
     }
 
-    private func checkBroker(_ final: WorkerConfiguration, _ context: SettingsContext) {
+    private func checkBroker(_ final: WorkerConfiguration, context: SettingsContext) {
         let ours = final.broker.urls.map(Self.address)
         let theirs = broker.urls.map(Self.address)
         if final.environment.name != deployment.name {
@@ -154,7 +121,7 @@ package struct AppSettings: Sendable {
         }
     }
 
-    private func checkEncryptionAndSigning(_ final: WorkerConfiguration, _ context: SettingsContext) {
+    private func checkEncryptionAndSigning(_ final: WorkerConfiguration, context: SettingsContext) {
         if final.encryption.ring !== encryption.ring || final.encryption.keys !== encryption.keys {
             context.problem(
                 "differs from the app's, whose tasks send messages and store results by themselves; remove it and any "
@@ -178,8 +145,8 @@ package struct AppSettings: Sendable {
         }
     }
 
-    /// Also sets `sharesBackend`.
-    private mutating func checkResultBackend(_ final: ResultBackendSettings, _ context: SettingsContext) {
+    /// Records whether Chard shares the app's result backend, and adds a note if the app's steps would be elsewhere.
+    private mutating func recordResultBackend(_ final: ResultBackendSettings) {
         let isSameBackend =
             final.url?.endpoint == backend.url?.endpoint && final.url?.database == backend.url?.database
             && final.keyPrefix == backend.keyPrefix
@@ -191,8 +158,9 @@ package struct AppSettings: Sendable {
                     + #""redis://…"}"#
             )
         }
+    }
 
-        guard final.url == nil else { return }
+    private func rejectTasksThatNeedRedis(context: SettingsContext) {
         for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {
             context.problem(
                 "concurrency, unique, debounce, throttle, fair and leased need Redis; set result_backend.url in "
@@ -205,29 +173,4 @@ package struct AppSettings: Sendable {
     }
 
     private static func address(_ url: BrokerURL) -> String { "\(url.host):\(url.port)/\(url.virtualHost)" }
-
-    // MARK: YAML
-
-    /// Merges mappings key by key. Any other value in `top` replaces the one in `base`, but null keeps a mapping.
-    private static func merged(_ base: Node, _ top: Node?) -> Node {
-        guard let top, !top.isNull || base.mapping == nil else { return base }
-        guard let lower = base.mapping, let upper = top.mapping else { return top }
-
-        let kept = lower.filter { top[$0.key.string ?? ""] == nil }.map { ($0.key, $0.value) }
-        let overlaid = upper.map { key, value -> (Node, Node) in
-            guard let baseValue = base[key.string ?? ""] else { return (key, value) }
-            return (key, merged(baseValue, value))
-        }
-        return .mapping(Node.Mapping(kept + overlaid, upper.tag, upper.style, upper.mark))
-    }
-
-    /// Converts a value of the manifest to the YAML that a settings file would have for it.
-    static func node(_ value: CeleryValue) -> Node {
-        switch value {
-        case .map(let map): .mapping(Node.Mapping(map.map { (node(.string($0)), node($1)) }))
-        case .array(let items): .sequence(Node.Sequence(items.map(node)))
-        case .string(let text): .scalar(Node.Scalar(text, Tag(.str), text == "none" ? .plain : .doubleQuoted))
-        default: .scalar(Node.Scalar(String(decoding: JSONWriter.bytes(value), as: UTF8.self), .implicit, .plain))
-        }
-    }
 }

@@ -13,6 +13,7 @@ package struct SigningSettings: Sendable {
     }
 
     static let maxAges = Duration.seconds(1) ... .seconds(365 * 86_400)
+    private static let defaultMaxAge = Duration.seconds(3 * 86_400)
 
     /// The path of the private key, or nil for a program that only verifies.
     package let key: String?
@@ -43,15 +44,13 @@ package struct SigningSettings: Sendable {
         self.mode = mode
         self.signsHeaders = signsHeaders
         self.signsEvents = signsEvents
-        maxAge = reader.duration(keys.maxAge, in: Self.maxAges) ?? .seconds(3 * 86_400)
+        maxAge = reader.duration(keys.maxAge, in: Self.maxAges) ?? Self.defaultMaxAge
         guard keys.all.contains(where: reader.has) else { return nil }
 
         if mode == .strict, !signsHeaders { reader.problem("must be true in strict mode", keys.signHeaders) }
         let hasCredentials = key != nil || certificate != nil || password != nil
         let mustSign = mode != .optional || signsHeaders || signsEvents || hasCredentials
-        for (name, value) in [(keys.key, key), (keys.certificate, certificate)] where mustSign && value == nil {
-            reader.problem("is missing; signing needs a key and its certificate", name)
-        }
+        if mustSign { Self.require(key: key, certificate: certificate, reader: reader) }
         guard let trusted else {
             reader.problem(
                 "is missing; name the folder with the certificates of all producers and workers",
@@ -63,7 +62,7 @@ package struct SigningSettings: Sendable {
         self.key = key?.text
         self.certificate = certificate?.text
         self.trusted = trusted.text
-        signer = Self.signer(key: key, password: password, certificate: certificate, reader: reader)
+        signer = Self.loadSigner(key: key, password: password, certificate: certificate, reader: reader)
         do {
             trustedSigners = try TrustedSigners(path: trusted.text)
         } catch {
@@ -83,7 +82,16 @@ package struct SigningSettings: Sendable {
         return (signsEvents || !other.signsEvents) && digest == other.digest && maxAge == other.maxAge
     }
 
-    private static func signer(
+    /// Reports each of the two files that is not set.
+    private static func require(key: SettingsReader.Value?, certificate: SettingsReader.Value?, reader: SettingsReader)
+    {
+        let problem = "is missing; signing needs a key and its certificate"
+        if key == nil { reader.problem(problem, ConfigKeys.Signing.key) }
+        if certificate == nil { reader.problem(problem, ConfigKeys.Signing.certificate) }
+    }
+
+    /// Loads the key and its certificate. Returns nil if one is not set, or after reporting why it is unusable.
+    private static func loadSigner(
         key: SettingsReader.Value?,
         password: SettingsReader.Value?,
         certificate: SettingsReader.Value?,
