@@ -33,6 +33,34 @@ final class RedisPublisher {
         }
     }
 
+    /// What `push.lua` does with the list of a queue that nobody has declared.
+    private enum UndeclaredQueue {
+        case mustExist
+        case isKept
+        /// Lists of results and of control replies expire, because their reader may be gone.
+        case expiresLikeResult
+        case expiresLikeControlReply
+
+        init(for message: BrokerMessage) {
+            let isSentToQueue = message.exchange.isEmpty
+            if message.mandatory {
+                self = isSentToQueue ? .mustExist : .isKept
+            } else {
+                self = isSentToQueue ? .expiresLikeResult : .expiresLikeControlReply
+            }
+        }
+
+        /// The script's `default_lifetime`. A positive value is in milliseconds.
+        var argument: Int {
+            switch self {
+            case .mustExist: -1
+            case .isKept: 0
+            case .expiresLikeResult: 86_400_000
+            case .expiresLikeControlReply: 300_000
+            }
+        }
+    }
+
     /// Consecutive messages for one list, which go out in one call.
     private struct Push {
         private static let maxMessages = 500
@@ -40,21 +68,43 @@ final class RedisPublisher {
 
         let queue: String
         let list: String
-        let lifetime: Int
+        let undeclared: UndeclaredQueue
         let isForced: Bool
         var call: ScriptCall
         var indices: [Int] = []
 
-        var isFull: Bool { indices.count >= Self.maxMessages || call.arguments.count >= Self.maxBytes }
+        /// Whether a message with these arguments can join the call.
+        func accepts(list: String, undeclared: UndeclaredQueue, isForced: Bool) -> Bool {
+            guard list == self.list, undeclared == self.undeclared, isForced == self.isForced else { return false }
+            return indices.count < Self.maxMessages && call.arguments.count < Self.maxBytes
+        }
+    }
+
+    /// A reply that is due, with the indices of the messages that it is about.
+    private enum PendingReply {
+        /// The reply is the number of messages that the queue has accepted, or a negative error code.
+        case push(indices: [Int], queue: String)
+        case broadcast(index: Int)
+
+        var indices: [Int] {
+            switch self {
+            case .push(let indices, _): indices
+            case .broadcast(let index): [index]
+            }
+        }
     }
 
     /// Redis accepts values of up to 512 MiB, and Base64 adds a third.
     private static let maxBytes = 380 << 20
-    /// In milliseconds, for lists that nobody has declared, because their reader may be gone.
-    private static let controlReplyLifetime = 300_000
-    private static let resultLifetime = 86_400_000
     /// How many milliseconds `WAIT` waits for a replica.
     private static let replicaTimeout = 250
+    private static let replicaCheckInterval = Duration.seconds(2)
+    /// Longer delays are shortened to this, so that their milliseconds are exact in Lua's numbers.
+    private static let maxDelaySeconds: Int64 = 1 << 38
+    /// The most seconds before its due time at which Celery's workers may restore a delayed message.
+    private static let maxRestoreLeadSeconds = 120
+    /// The reply of `push.lua` and `delayed_add.lua` if the lease of a move has ended.
+    private static let leaseEndedReply = -2
 
     let link: RedisBrokerLink
     private let tagPrefix = TaskID.make().dropLast(12)
@@ -64,8 +114,7 @@ final class RedisPublisher {
     private var nextReplicaCheck = MonotonicTime(nanoseconds: 0)
     /// The push that further messages for its list can still join.
     private var open: Push?
-    /// For each reply that is due, the messages that it is about. `queue` is nil unless the reply is a count of them.
-    private var expected: [(indices: [Int], queue: String?)] = []
+    private var pendingReplies: [PendingReply] = []
 
     init(_ link: RedisBrokerLink) { self.link = link }
 
@@ -82,7 +131,7 @@ final class RedisPublisher {
         var routes: [RedisRouter.Route?] = []
         for (index, item) in items.enumerated() {
             do throws(BrokerError) {
-                routes.append(try route(item.message, &router))
+                routes.append(try route(item.message, with: &router))
             } catch  where !error.endsConnection {
                 routes.append(nil)
                 failures[index] = error
@@ -95,7 +144,7 @@ final class RedisPublisher {
         for (index, item) in items.enumerated() {
             switch routes[index] {
             case .broadcast(let channel)?:
-                send(RedisCommand("PUBLISH", channel, encode(item.message)), for: index)
+                broadcast(item.message, index: index, on: channel)
             case .queues(let queues)?:
                 let isForced = isForced || item.message.cause != .sender
                 for queue in queues { add(item, index: index, to: queue, isForced: isForced) }
@@ -107,7 +156,10 @@ final class RedisPublisher {
         return failures
     }
 
-    private func route(_ message: BrokerMessage, _ router: inout RedisRouter) throws(BrokerError) -> RedisRouter.Route {
+    private func route(
+        _ message: BrokerMessage,
+        with router: inout RedisRouter
+    ) throws(BrokerError) -> RedisRouter.Route {
         var attempt: String { "publishing to \(message.routingKey)" }
         guard message.body.count + message.properties.count <= Self.maxBytes else {
             let reason =
@@ -143,23 +195,16 @@ final class RedisPublisher {
         let broker = link.broker
         let step = broker.step(of: KombuMessage.priority(of: message.properties), in: queue)
         let list = broker.keys.list(queue, step: step)
-        guard item.delay <= .zero else { return delay(item, index: index, queue: queue, list: list, step: step) }
+        guard item.delay <= .zero else { return addDelayed(item, index: index, queue: queue, list: list, step: step) }
 
-        // `push.lua` describes the lifetime.
-        let lifetime =
-            switch (message.mandatory, message.exchange.isEmpty) {
-            case (true, true): -1
-            case (true, false): 0
-            case (false, true): Self.resultLifetime
-            case (false, false): Self.controlReplyLifetime
-            }
-        if open?.list != list || open?.lifetime != lifetime || open?.isForced != isForced || open?.isFull == true {
+        let undeclared = UndeclaredQueue(for: message)
+        let canJoin = open?.accepts(list: list, undeclared: undeclared, isForced: isForced) ?? false
+        if !canJoin {
             closePush()
+            let call = ScriptCall(broker.scripts.push, queue, list, isForced ? 1 : 0, undeclared.argument)
+            open = Push(queue: queue, list: list, undeclared: undeclared, isForced: isForced, call: call)
         }
-        if open == nil {
-            let call = ScriptCall(broker.scripts.push, queue, list, isForced ? 1 : 0, lifetime)
-            open = Push(queue: queue, list: list, lifetime: lifetime, isForced: isForced, call: call)
-        }
+
         let json = encode(message)
         open?.call.add(item.condition(for: queue))
         open?.call.add(json)
@@ -167,57 +212,81 @@ final class RedisPublisher {
     }
 
     /// If only Celery's workers remain, they restore the message shortly before it is due. They look every 100 s.
-    private func delay(_ item: Item, index: Int, queue: String, list: String, step: Int) {
+    private func addDelayed(_ item: Item, index: Int, queue: String, list: String, step: Int) {
         let timeout = Int(link.broker.keys.settings.visibilityTimeout.components.seconds)
-        let (seconds, attoseconds) = item.delay.components
-        let milliseconds = Int(min(seconds, 1 << 38)) * 1000 + Int(attoseconds / 1_000_000_000_000_000) + 1
         let receipt = "chard:delayed:\(makeTag())\(link.broker.keys.store):\(step)"
         var call = ScriptCall(link.broker.scripts.addDelayed, queue, list, receipt)
         call.add(item.condition(for: queue))
         call.add(encode(item.message))
         call.add(RedisLease.recordEnd(for: queue))
-        call.add(milliseconds)
-        call.add(timeout + min(120, timeout / 2))
+        call.add(Self.millisecondsRoundedUp(item.delay))
+        call.add(timeout + min(Self.maxRestoreLeadSeconds, timeout / 2))
         closePush()
         link.append(call)
-        expected.append(([index], queue))
+        pendingReplies.append(.push(indices: [index], queue: queue))
     }
 
-    private func send(_ command: RedisCommand, for index: Int) {
+    private static func millisecondsRoundedUp(_ delay: Duration) -> Int {
+        let attosecondsPerMillisecond: Int64 = 1_000_000_000_000_000
+        let (seconds, attoseconds) = delay.components
+        return Int(min(seconds, maxDelaySeconds)) * 1000 + Int(attoseconds / attosecondsPerMillisecond) + 1
+    }
+
+    private func broadcast(_ message: BrokerMessage, index: Int, on channel: String) {
+        let command = RedisCommand("PUBLISH", channel, encode(message))
         closePush()
         link.append(command)
-        expected.append(([index], nil))
+        pendingReplies.append(.broadcast(index: index))
     }
 
     private func closePush() {
         guard let push = open.take() else { return }
         link.append(push.call)
-        expected.append((push.indices, push.queue))
+        pendingReplies.append(.push(indices: push.indices, queue: push.queue))
     }
 
+    /// Reads the pending replies, and adds the messages that were not accepted to `failures`.
     private func collect(into failures: inout [Int: BrokerError], awaitsReplica: Bool) throws(BrokerError) {
-        let expected = exchange(&self.expected, with: [])
-        let waits = awaitsReplica && !expected.isEmpty
+        let pending = exchange(&pendingReplies, with: [])
+        let waits = awaitsReplica && !pending.isEmpty
         if waits { link.append(RedisCommand("WAIT", 1, Self.replicaTimeout)) }
-        for (indices, queue) in expected {
+
+        for expected in pending {
             let reply = try link.nextReply()
             do throws(BrokerError) {
-                let count = try link.checked(reply, "publishing to \(queue ?? link.url.description)").integer ?? 0
-                guard let queue, count < indices.count else { continue }
-                for index in indices.dropFirst(max(0, count)) {
-                    failures[index] = Self.failure(ofPushReply: count, queue: queue)
-                }
+                try check(reply, as: expected, failures: &failures)
             } catch  where !error.endsConnection {
-                for index in indices { failures[index] = error }
+                for index in expected.indices { failures[index] = error }
             }
         }
-        if waits, try link.nextReply().integer ?? 0 < 1 { try noteReplicas(false) }
+
+        guard waits else { return }
+        let replicaCount = try link.nextReply().integer ?? 0
+        if replicaCount < 1 { try noteReplicas(hasAny: false) }
+    }
+
+    /// Throws if the reply is an error. Otherwise it adds the messages that a queue has not accepted to `failures`.
+    private func check(
+        _ reply: RedisValue,
+        as expected: PendingReply,
+        failures: inout [Int: BrokerError]
+    ) throws(BrokerError) {
+        switch expected {
+        case .broadcast:
+            _ = try link.checked(reply, "publishing to \(link.url.description)")
+        case .push(let indices, let queue):
+            let count = try link.checked(reply, "publishing to \(queue)").integer ?? 0
+            guard count < indices.count else { return }
+            for index in indices.dropFirst(max(0, count)) {
+                failures[index] = Self.failure(ofPushReply: count, queue: queue)
+            }
+        }
     }
 
     /// The error for a message that `push.lua` or `delayed_add.lua` has not accepted.
     private static func failure(ofPushReply reply: Int, queue: String) -> BrokerError {
         switch reply {
-        case -2: .leaseMissing
+        case leaseEndedReply: .leaseMissing
         case ..<0: .unroutable(to: queue)
         default: .rejected(by: queue)
         }
@@ -229,15 +298,18 @@ final class RedisPublisher {
         guard !hasReplica, MonotonicTime.now >= nextReplicaCheck else { return }
         link.append(RedisCommand("WAIT", 0, 0))
         link.append(RedisCommand("ROLE"))
-        let current = try link.nextReply()
-        let role = try link.nextReply()
-        try noteReplicas(current.integer.map { $0 > 0 || role.replicaCount ?? 0 > 0 } ?? false)
+        let upToDateCount = try link.nextReply().integer
+        let connectedCount = try link.nextReply().replicaCount ?? 0
+
+        // A server that rejects `WAIT` counts as having no replicas, because they could not be awaited.
+        guard let upToDateCount else { return try noteReplicas(hasAny: false) }
+        try noteReplicas(hasAny: upToDateCount > 0 || connectedCount > 0)
     }
 
     /// A master also loses its replicas when one of them is promoted. What it has accepted since then is lost.
-    private func noteReplicas(_ hasAny: Bool) throws(BrokerError) {
+    private func noteReplicas(hasAny: Bool) throws(BrokerError) {
         hasReplica = hasAny
-        nextReplicaCheck = .now.advanced(by: .seconds(2))
+        nextReplicaCheck = .now.advanced(by: Self.replicaCheckInterval)
         if !hasAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
     }
 }

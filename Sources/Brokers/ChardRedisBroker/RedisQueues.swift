@@ -4,6 +4,21 @@ import ChardRedis
 
 /// Operations on queues. The messages that it takes are held under a lease of its own.
 final class RedisQueues: QueueAccess {
+    /// The reply of a script that deletes or moves one batch of messages.
+    private struct BatchReply {
+        let count: Int
+        let mayHaveMore: Bool
+
+        init(_ reply: RedisValue) {
+            count = reply.array?.first?.integer ?? 0
+            mayHaveMore = reply.array?.last?.integer == 1
+        }
+    }
+
+    /// The limits of `queue_declare.lua` that are not numbers.
+    private static let noLengthLimit = ""
+    private static let unchangedLengthLimit = "same"
+
     private let broker: RedisBroker
     /// Throws while a session is interrupted.
     let publisher: () throws(BrokerError) -> RedisPublisher
@@ -40,14 +55,7 @@ final class RedisQueues: QueueAccess {
 
     func declare(_ queue: QueueSettings) throws(BrokerError) {
         try broker.keys.checkName(of: queue.name)
-        var limit = ""
-        if queue.arguments["x-overflow"] == .string("reject-publish") {
-            switch queue.arguments["x-max-length"] {
-            case .integer(let most)?: limit = String(most)
-            case .long(let most)?: limit = String(most)
-            default: break
-            }
-        }
+        let limit = queue.rejectingLength.map { String($0) } ?? Self.noLengthLimit
         var call = ScriptCall(broker.scripts.declareQueue, queue.name, limit)
         for binding in queue.redisBindings {
             try declare(Exchange(binding.exchange, type: binding.type, isDurable: true))
@@ -63,11 +71,14 @@ final class RedisQueues: QueueAccess {
     }
 
     func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError) {
-        try write(ScriptCall(broker.scripts.declareQueue, name, "same"), "declaring queue \(name)")
+        try write(ScriptCall(broker.scripts.declareQueue, name, Self.unchangedLengthLimit), "declaring queue \(name)")
     }
 
     func declare(_ name: String, expiringAfter expiry: Duration) throws(BrokerError) -> QueueStatus {
-        QueueStatus(try call(broker.scripts.declareExpiringQueue, name, "declaring", Int(expiry / .milliseconds(1))))
+        let milliseconds = Int(expiry / .milliseconds(1))
+        return QueueStatus(
+            try run(broker.scripts.declareExpiringQueue, on: name, verb: "declaring", with: milliseconds)
+        )
     }
 
     func declare(_ exchange: Exchange) throws(BrokerError) {
@@ -87,42 +98,46 @@ final class RedisQueues: QueueAccess {
     // MARK: Queues
 
     func status(of queue: String) throws(BrokerError) -> QueueStatus {
-        QueueStatus(try call(broker.scripts.queueStatus, queue, "looking at"))
+        QueueStatus(try run(broker.scripts.queueStatus, on: queue, verb: "looking at"))
     }
 
     func purge(_ queue: String) throws(BrokerError) -> Int {
         var count = 0
         while true {
-            let reply: [RedisValue]?
             do throws(BrokerError) {
-                reply = try call(broker.scripts.purgeQueue, queue, "purging").array
+                let batch = BatchReply(try run(broker.scripts.purgeQueue, on: queue, verb: "purging"))
+                count += batch.count
+                if !batch.mayHaveMore { return count }
             } catch  where error.kind == .notFound && count > 0 {
+                // A queue that nobody has declared ceases to exist with its last message.
                 return count
             }
-            count += reply?.first?.integer ?? 0
-            if reply?.last?.integer != 1 { return count }
         }
     }
 
     func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
-        func purgeSome() throws(BrokerError) -> RedisValue {
-            try call(broker.scripts.purgeDelayed, queue.name, "purging")
-        }
-        var count = 0
-        while case let some = try step(purgeSome), some > 0 { count += some }
-        return count
-    }
-
-    /// Repeats a call until it has found a message, or nothing is left.
-    private func step(_ call: () throws(BrokerError) -> RedisValue) throws(BrokerError) -> Int {
+        var total = 0
         while true {
-            let reply = try call().array ?? []
-            if let count = reply.first?.integer, count > 0 { return count }
-            if reply.last?.integer != 1 { return 0 }
+            let count = try firstBatchCount { () throws(BrokerError) in
+                try run(broker.scripts.purgeDelayed, on: queue.name, verb: "purging")
+            }
+            guard count > 0 else { return total }
+            total += count
         }
     }
 
-    func delete(_ queue: String) throws(BrokerError) { _ = try call(broker.scripts.deleteQueue, queue, "deleting") }
+    /// Repeats a call until a batch has messages, and returns their number. Returns 0 if nothing is left.
+    private func firstBatchCount(_ call: () throws(BrokerError) -> RedisValue) throws(BrokerError) -> Int {
+        while true {
+            let batch = BatchReply(try call())
+            if batch.count > 0 { return batch.count }
+            if !batch.mayHaveMore { return 0 }
+        }
+    }
+
+    func delete(_ queue: String) throws(BrokerError) {
+        _ = try run(broker.scripts.deleteQueue, on: queue, verb: "deleting")
+    }
 
     func delayedCount() throws(BrokerError) -> Int {
         let link = try publisher().link
@@ -145,14 +160,8 @@ final class RedisQueues: QueueAccess {
         var lease = self.lease ?? RedisLease()
         let serial = lease.reserve(1)
         self.lease = lease
-        let reply = try call(
-            broker.scripts.takeMessage,
-            queue,
-            "reading",
-            lease.id,
-            serial,
-            RedisLease.recordEnd(for: queue)
-        )
+        let recordEnd = RedisLease.recordEnd(for: queue)
+        let reply = try run(broker.scripts.takeMessage, on: queue, verb: "reading", with: lease.id, serial, recordEnd)
         guard let json = reply.array?.first?.bytes else { return nil }
         var bytes: [UInt8] = []
         let parts = reader.append(json, from: queue, to: &bytes)
@@ -189,11 +198,11 @@ final class RedisQueues: QueueAccess {
     /// Runs a script whose first argument is a queue, and which returns nil if that does not exist.
     ///
     /// - Parameter verb: What the call does to the queue, for errors.
-    private func call(
+    private func run(
         _ script: RedisScript,
-        _ queue: String,
-        _ verb: String,
-        _ arguments: any RedisArgument...
+        on queue: String,
+        verb: String,
+        with arguments: any RedisArgument...
     ) throws(BrokerError) -> RedisValue {
         var call = ScriptCall(script, queue)
         for argument in arguments { call.add(argument) }
@@ -204,26 +213,41 @@ final class RedisQueues: QueueAccess {
 }
 
 extension RedisQueues: QueueRestoring {
+    private static let restoringVerb = "returning messages to"
+
     func restore(from source: String, to queue: String) throws(BrokerError) -> Int {
-        func key(_ name: String) -> [UInt8] { Array(#""routing_key": "#.utf8) + JSONWriter.bytes(.string(name)) }
-        return try step { () throws(BrokerError) in
-            try call(broker.scripts.restoreFromQueue, queue, "returning messages to", source, key(source), key(queue))
+        let oldKey = Self.routingKeyMember(source)
+        let newKey = Self.routingKeyMember(queue)
+        let script = broker.scripts.restoreFromQueue
+        return try firstBatchCount { () throws(BrokerError) in
+            try run(script, on: queue, verb: Self.restoringVerb, with: source, oldKey, newKey)
         }
     }
 
+    /// A routing key as it appears in the JSON of a message. The script replaces it as text.
+    private static func routingKeyMember(_ queue: String) -> [UInt8] {
+        Array(#""routing_key": "#.utf8) + JSONWriter.bytes(.string(queue))
+    }
+
     func restoreDelayed(of queue: String) throws(BrokerError) -> Int {
-        try step { () throws(BrokerError) in try call(broker.scripts.restoreDelayed, queue, "returning messages to") }
+        try firstBatchCount { () throws(BrokerError) in
+            try run(broker.scripts.restoreDelayed, on: queue, verb: Self.restoringVerb)
+        }
     }
 }
 
 extension RedisQueues: DelayListing {
+    private static let listingVerb = "listing the delayed tasks of"
+
     func claimDelayed(of queue: String, ticket: String) throws(BrokerError) -> Bool {
-        try call(broker.scripts.claimDelayedListing, queue, "listing the delayed tasks of", ticket).integer == 1
+        try run(broker.scripts.claimDelayedListing, on: queue, verb: Self.listingVerb, with: ticket).integer == 1
     }
 
-    func delayed(of queue: String, after cursor: String) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?)
-    {
-        let reply = try call(broker.scripts.listDelayed, queue, "listing the delayed tasks of", cursor).array ?? []
+    func delayed(
+        of queue: String,
+        after cursor: String
+    ) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?) {
+        let reply = try run(broker.scripts.listDelayed, on: queue, verb: Self.listingVerb, with: cursor).array ?? []
         var bytes: [UInt8] = []
         var deliveries: [BrokerDelivery] = []
         for message in reply.dropFirst() {
@@ -238,10 +262,20 @@ extension QueueSettings {
     /// A queue without bindings of its own is bound to its exchange by its routing key and by its name.
     package var redisBindings: [QueueBinding] {
         if broadcast != nil { return [QueueBinding(exchange: exchange, type: "fanout")] }
-        return bindings
-            ?? Set([routingKey, name]).map {
-                QueueBinding(exchange: exchange, type: exchangeType.rawValue, routingKey: $0)
-            }
+        if let bindings { return bindings }
+        return Set([routingKey, name]).map { key in
+            QueueBinding(exchange: exchange, type: exchangeType.rawValue, routingKey: key)
+        }
+    }
+
+    /// The length at which the queue rejects new messages, if there is one.
+    fileprivate var rejectingLength: Int64? {
+        guard arguments["x-overflow"] == .string("reject-publish") else { return nil }
+        switch arguments["x-max-length"] {
+        case .integer(let length)?: return Int64(length)
+        case .long(let length)?: return length
+        default: return nil
+        }
     }
 }
 

@@ -98,7 +98,7 @@ final class RedisBrokerClient: BrokerClient {
             _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
         ) async throws(BrokerError) -> Value {
             try await client.call(timeout: timeout) { [id] (loop, publisher) throws(BrokerError) in
-                try body(try loop.reader(id, on: publisher))
+                try body(try loop.openReader(id, on: publisher))
             }
         }
 

@@ -11,6 +11,9 @@ final class RedisClientLoop: ReactorSource {
         let index: Int
         let confirms: PublishConfirms
         let deadline: MonotonicTime
+
+        /// Whether a full server refuses it. Delays, broadcasts and the messages of tasks succeed there.
+        var needsRoom: Bool { item.delay <= .zero && item.message.mandatory && item.message.cause == .sender }
     }
 
     /// An operation that needs the connection to itself.
@@ -40,10 +43,18 @@ final class RedisClientLoop: ReactorSource {
         }
     }
 
+    /// The `QueueReader` that holds messages on this connection. There is at most one.
+    private struct Reader {
+        let id: Int
+        /// Nil after the connection was lost, and with it the reader's messages.
+        var queues: RedisQueues?
+    }
+
     static let stopped = BrokerError(kind: .invalid, attempt: "talking to the broker", reason: "the client has stopped")
-    private static let pause = Duration.milliseconds(100)
-    /// In bytes per second.
-    private static let slowestLink = 10_000
+    /// The delay before blocked messages are sent again, and the longest time between turns while requests wait.
+    private static let retryDelay = Duration.milliseconds(100)
+    /// The slowest link on which a batch can still be sent.
+    private static let minBytesPerSecond = 10_000
     private static let maxBatchCount = 4000
     private static let maxBatchBytes = 16 << 20
     /// How many blocked messages are sent at once, to see whether the server has room again.
@@ -60,8 +71,7 @@ final class RedisClientLoop: ReactorSource {
     private var lastError: BrokerError?
     /// Whether the last attempt to send has lost the connection.
     private var hasFailed = false
-    /// `queues` is nil after the reader has lost its connection.
-    private var reader: (id: Int, queues: RedisQueues?)?
+    private var reader: Reader?
     private var nextRenewal = MonotonicTime.distantFuture
 
     init(_ connector: RedisConnector, inbox: RedisBrokerClient.Inbox) {
@@ -75,7 +85,7 @@ final class RedisClientLoop: ReactorSource {
     }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
-        waiting += inbox.requests.withLock { $0 == nil ? [] : exchange(&$0, with: []) ?? [] }
+        waiting += takeNewRequests()
         if ready.contains(.read), let link = publisher?.link {
             // Servers close idle connections, which is not worth a warning.
             if (try? link.stream.receive()) == nil || link.stream.hasReply { disconnect() }
@@ -94,8 +104,8 @@ final class RedisClientLoop: ReactorSource {
 
         guard hasWork else { return nextRenewal }
         if now >= nextDeadlineCheck { dropOverdue(.now) }
-        if publisher == nil { return min(.now.advanced(by: Self.pause), connector.nextAttempt) }
-        if waiting.isEmpty { return min(.now.advanced(by: Self.pause), retryAt) }
+        if publisher == nil { return min(.now.advanced(by: Self.retryDelay), connector.nextAttempt) }
+        if waiting.isEmpty { return min(.now.advanced(by: Self.retryDelay), retryAt) }
         return now
     }
 
@@ -122,10 +132,11 @@ final class RedisClientLoop: ReactorSource {
         return try result.get()
     }
 
-    func reader(_ id: Int, on publisher: RedisPublisher) throws(BrokerError) -> RedisQueues {
+    /// Returns the reader with this ID. A new one replaces the current reader, whose messages are requeued.
+    func openReader(_ id: Int, on publisher: RedisPublisher) throws(BrokerError) -> RedisQueues {
         if reader?.id != id {
             try reader?.queues?.release()
-            reader = (id, RedisQueues(publisher))
+            reader = Reader(id: id, queues: RedisQueues(publisher))
             nextRenewal = .now.advanced(by: connector.broker.renewal)
         }
         guard let queues = reader?.queues else {
@@ -144,6 +155,14 @@ final class RedisClientLoop: ReactorSource {
     // MARK: Working
 
     private var hasWork: Bool { !waiting.isEmpty || !blocked.isEmpty }
+
+    /// Empties the inbox. That of a stopped client is nil, and must stay so.
+    private func takeNewRequests() -> [Request] {
+        inbox.requests.withLock { requests in
+            guard requests != nil else { return [] }
+            return exchange(&requests, with: []) ?? []
+        }
+    }
 
     private func connect() {
         do throws(BrokerError) {
@@ -172,46 +191,60 @@ final class RedisClientLoop: ReactorSource {
             try reader?.queues?.renew()
         }
 
-        if case .call(let call)? = waiting.first {
-            waiting.removeFirst()
-            do throws(BrokerError) {
-                try call.run(self, publisher)
-            } catch {
-                call.fail(error)
-                if error.endsConnection { throw error }
-            }
-        }
+        try runNextCall(with: publisher)
 
+        let isBlocked = !blocked.isEmpty
+        let batch = takeBatch(isBlocked: isBlocked)
+        if !batch.isEmpty { blocked += try send(batch, with: publisher) }
+        if isBlocked, now >= retryAt { try retryBlocked(with: publisher) }
+    }
+
+    /// Runs the first request, if it is a call. Throws only if the connection has ended.
+    private func runNextCall(with publisher: RedisPublisher) throws(BrokerError) {
+        guard case .call(let call)? = waiting.first else { return }
+        waiting.removeFirst()
+        do throws(BrokerError) {
+            try call.run(self, publisher)
+        } catch {
+            call.fail(error)
+            if error.endsConnection { throw error }
+        }
+    }
+
+    /// Takes the messages before the next call.
+    ///
+    /// - Parameter isBlocked: Whether the server is full. Messages that need room then join `blocked`, to keep their order.
+    private func takeBatch(isBlocked: Bool) -> [Publish] {
         var batch: [Publish] = []
         var bytes = 0
-        let isBlocked = !blocked.isEmpty
         while case .publish(let next)? = waiting.first, batch.count < Self.maxBatchCount, bytes < Self.maxBatchBytes {
             waiting.removeFirst()
-            // Delays, broadcasts and the messages of tasks succeed on a full server.
-            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory, next.item.message.cause == .sender {
+            if isBlocked, next.needsRoom {
                 blocked.append(next)
             } else {
                 batch.append(next)
                 bytes += next.item.message.body.count
             }
         }
-        if !batch.isEmpty { blocked += try send(batch, with: publisher) }
+        return batch
+    }
 
-        guard isBlocked, now >= retryAt else { return }
-        let again = Array(blocked.prefix(Self.maxRetryCount))
-        blocked.removeFirst(again.count)
-        blocked.prepend(contentsOf: try send(again, with: publisher))
+    private func retryBlocked(with publisher: RedisPublisher) throws(BrokerError) {
+        let batch = Array(blocked.prefix(Self.maxRetryCount))
+        blocked.removeFirst(batch.count)
+        blocked.prepend(contentsOf: try send(batch, with: publisher))
     }
 
     /// Returns the messages that a full server has refused.
     private func send(_ batch: [Publish], with publisher: RedisPublisher) throws(BrokerError) -> [Publish] {
         let failures: [Int: BrokerError]
         let stream = publisher.link.stream
-        let timeout = publisher.link.stream.timeout
+        let timeout = stream.timeout
         defer { stream.timeout = timeout }
         // The server has just accepted this connection, so the last attempt may have failed for a slow link.
         if exchange(&hasFailed, with: false) {
-            stream.timeout += .seconds(batch.reduce(0) { $0 + $1.item.message.body.count } / Self.slowestLink)
+            let bytes = batch.reduce(0) { $0 + $1.item.message.body.count }
+            stream.timeout += .seconds(bytes / Self.minBytesPerSecond)
         }
         do throws(BrokerError) {
             failures = try publisher.publish(batch.map(\.item), isForced: false)
@@ -231,7 +264,7 @@ final class RedisClientLoop: ReactorSource {
             if let error = failures[index], error.kind == .blocked {
                 refused.append(publish)
                 lastError = error
-                retryAt = .now.advanced(by: Self.pause)
+                retryAt = .now.advanced(by: Self.retryDelay)
             } else {
                 publish.confirms.note(failures[index], of: publish.index)
             }
@@ -241,12 +274,13 @@ final class RedisClientLoop: ReactorSource {
 
     private func dropOverdue(_ now: MonotonicTime) {
         let error = lastError ?? BrokerError(kind: .timedOut, attempt: "publishing", reason: "Redis is too slow")
-        func drop(_ request: Request) -> Bool {
-            if request.deadline <= now { request.fail(error) }
-            return request.deadline <= now
+        func failIfOverdue(_ request: Request) -> Bool {
+            guard request.deadline <= now else { return false }
+            request.fail(error)
+            return true
         }
-        waiting.removeAll(where: drop)
-        blocked.removeAll { drop(.publish($0)) }
-        nextDeadlineCheck = now.advanced(by: Self.pause / 2)
+        waiting.removeAll(where: failIfOverdue)
+        blocked.removeAll { failIfOverdue(.publish($0)) }
+        nextDeadlineCheck = now.advanced(by: Self.retryDelay / 2)
     }
 }

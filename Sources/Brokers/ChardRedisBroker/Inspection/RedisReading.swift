@@ -21,8 +21,53 @@ struct RedisReading {
         var heads: [String: Int] = [:]
     }
 
+    /// The leases of Chard's connections. Times are in milliseconds, by Redis's clock.
+    private struct Leases {
+        let now: Int
+        /// When each lease ends, by its ID.
+        var ends: [String: Double]
+
+        func isLive(_ id: String) -> Bool { (ends[id] ?? 0) > Double(now) }
+    }
+
+    /// The numbers of messages under Chard's leases, by the list that they came from.
+    private struct LeasedCounts {
+        var held: [String: Int] = [:]
+        /// Under leases that have ended. The next Chard worker requeues them, so the autoscaler must see them as ready.
+        var abandoned: [String: Int] = [:]
+
+        var total: Int { held.values.reduce(0, +) + abandoned.values.reduce(0, +) }
+    }
+
+    /// A list in which tasks wait for a worker.
+    private struct FilledList {
+        let queueIndex: Int
+        let key: String
+    }
+
+    /// The due messages of a queue without a consumer, which Celery's workers may have restored.
+    private struct UnmovedMessages {
+        let queueIndex: Int
+        let count: Int
+        let newestReceipt: String?
+    }
+
+    /// The replies to `countingCommands`, which are read in order.
+    private struct Replies {
+        let link: RedisBrokerLink
+        var remaining: ArraySlice<RedisValue>
+
+        /// The next reply. It is null for a key that another program uses.
+        mutating func next() throws(BrokerError) -> RedisValue {
+            let reply = remaining.removeFirst()
+            return reply.firstError?.code == "WRONGTYPE" ? .null : try link.checked(reply, RedisReading.attempt)
+        }
+
+        mutating func nextCount() throws(BrokerError) -> Int { try next().integer ?? 0 }
+    }
+
     private static let attempt = "reading the queues"
-    private static let mostQueues = 5000
+    private static let maxQueues = 5000
     /// Each costs the transfer of one message.
     private static let maxHeads = 200
 
@@ -43,20 +88,30 @@ struct RedisReading {
         server = RedisServerState(info: overview[0])
         let time = Int((Self.seconds(inTimeReply: overview[1]) ?? WallClock.seconds) * 1000)
 
-        let declared = Set(try link.checked(overview[2], Self.attempt).texts).subtracting(named)
-        let names = (named.sorted() + declared.sorted() + bound.subtracting(named).subtracting(declared).sorted())
-            .filter { !QueueSettings.isOfOneWorker($0) }.prefix(Self.mostQueues)
+        let declared = try link.checked(overview[2], Self.attempt).texts
+        let names = Self.queueNames(named: named, declared: Set(declared), bound: bound)
 
-        var leases = try link.checked(overview[3], Self.attempt).numbersByName
-        let ended = leases.filter { $0.value <= Double(time) }.map(\.key)
-        let samples = try link.replies(to: ended.map { RedisCommand("HRANDFIELD", keys.own + "held:" + $0) })
-        for (id, isGone) in zip(ended, try Self.areRestored(samples.map(\.text), on: link)) where isGone {
-            leases[id] = nil
-        }
+        var leases = Leases(now: time, ends: try link.checked(overview[3], Self.attempt).numbersByName)
+        for id in try Self.restoredLeases(among: leases, on: link) { leases.ends[id] = nil }
 
-        let lists = try count(Array(names), leases: leases, time: time, on: link).prefix(Self.maxHeads)
+        let lists = try countMessages(in: names, leases: leases, on: link).prefix(Self.maxHeads)
         let heads = try link.replies(to: lists.map { RedisCommand("LINDEX", $0.key, -1) })
-        for (list, head) in zip(lists, heads) { queues[list.queue].heads[list.key] = head.bytes?.hashValue }
+        for (list, head) in zip(lists, heads) { queues[list.queueIndex].heads[list.key] = head.bytes?.hashValue }
+    }
+
+    private static func queueNames(named: Set<String>, declared: Set<String>, bound: Set<String>) -> [String] {
+        let onlyDeclared = declared.subtracting(named)
+        let onlyBound = bound.subtracting(named).subtracting(declared)
+        let names = named.sorted() + onlyDeclared.sorted() + onlyBound.sorted()
+        return Array(names.filter { !QueueSettings.isOfOneWorker($0) }.prefix(maxQueues))
+    }
+
+    /// The leases that have ended, and whose messages Celery's workers have restored. One message of each is checked.
+    private static func restoredLeases(among leases: Leases, on link: RedisBrokerLink) throws(BrokerError) -> [String] {
+        let ended = leases.ends.filter { $0.value <= Double(leases.now) }.map(\.key)
+        let commands = ended.map { RedisCommand("HRANDFIELD", link.broker.keys.own + "held:" + $0) }
+        let receipts = try link.replies(to: commands).map(\.text)
+        return zip(ended, try areRestored(receipts, on: link)).compactMap { id, isRestored in isRestored ? id : nil }
     }
 
     private static func seconds(inTimeReply reply: RedisValue) -> Double? {
@@ -71,23 +126,18 @@ struct RedisReading {
         return try link.replies(to: commands).map { $0.integer == 0 }
     }
 
-    /// The commands whose replies `count` reads, in the same order.
-    private static func countingCommands(
-        _ names: [String],
-        leases: [String: Double],
-        time: Int,
-        keys: RedisKeys
-    ) -> [RedisCommand] {
+    /// The commands whose replies `countMessages` reads, in the same order.
+    private static func countingCommands(for names: [String], leases: Leases, keys: RedisKeys) -> [RedisCommand] {
         var commands = [RedisCommand("HGETALL", keys.finished), RedisCommand("HLEN", keys.unacked)]
-        commands += leases.keys.map { RedisCommand("HVALS", keys.own + "held:" + $0) }
+        commands += leases.ends.keys.map { RedisCommand("HVALS", keys.own + "held:" + $0) }
         for name in names {
             let delayed = keys.delayed(name)
             commands += keys.lists(of: name).map { RedisCommand("LLEN", $0) }
             commands += [
                 RedisCommand("ZCARD", delayed),
-                RedisCommand("ZCOUNT", delayed, "-inf", time),
+                RedisCommand("ZCOUNT", delayed, "-inf", leases.now),
                 RedisCommand("ZRANGE", delayed, 0, 0, "WITHSCORES"),
-                RedisCommand("ZREVRANGEBYSCORE", delayed, time, "-inf", "LIMIT", 0, 1),
+                RedisCommand("ZREVRANGEBYSCORE", delayed, leases.now, "-inf", "LIMIT", 0, 1),
                 RedisCommand("ZRANGE", keys.own + "consumers:" + name, 0, -1),
             ]
         }
@@ -96,68 +146,114 @@ struct RedisReading {
     }
 
     /// Fills in `queues`, and returns the lists in which tasks wait for a worker.
-    private mutating func count(
-        _ names: [String],
-        leases: [String: Double],
-        time: Int,
+    private mutating func countMessages(
+        in names: [String],
+        leases: Leases,
         on link: RedisBrokerLink
-    ) throws(BrokerError) -> [(queue: Int, key: String)] {
+    ) throws(BrokerError) -> [FilledList] {
         let keys = link.broker.keys
-        var replies = try link.replies(to: Self.countingCommands(names, leases: leases, time: time, keys: keys))[...]
-        func next() throws(BrokerError) -> RedisValue {
-            let reply = replies.removeFirst()
-            return reply.firstError?.code == "WRONGTYPE" ? .null : try link.checked(reply, Self.attempt)
-        }
+        let commands = Self.countingCommands(for: names, leases: leases, keys: keys)
+        var replies = Replies(link: link, remaining: try link.replies(to: commands)[...])
 
-        let finished = try next().numbersByName
-        let unackedBefore = try next().integer ?? 0
-
-        // The next Chard worker returns abandoned messages, so the autoscaler must see them as ready.
-        var held = [String: Int]()
-        var abandoned = [String: Int]()
-        for end in leases.values {
-            for list in try next().texts {
-                if end > Double(time) { held[list, default: 0] += 1 } else { abandoned[list, default: 0] += 1 }
-            }
-        }
+        let finished = try replies.next().numbersByName
+        let unackedBefore = try replies.nextCount()
+        let leased = try Self.readLeasedCounts(of: leases, from: &replies)
 
         // The entries of `unacked` that belong to Chard.
-        var own = held.values.reduce(0, +) + abandoned.values.reduce(0, +)
-        // The due messages of queues without a consumer, which Celery's workers may have restored.
-        var unmoved: [(queue: Int, count: Int, newest: String?)] = []
-        var filled: [(queue: Int, key: String)] = []
-        for name in names {
+        var ownCount = leased.total
+        var unmoved: [UnmovedMessages] = []
+        var filled: [FilledList] = []
+        for (index, name) in names.enumerated() {
             var queue = Queue(name: name, ready: 0, finished: Int(exactly: finished[name] ?? 0) ?? 0)
-            let awaitsWorker = !name.hasSuffix(".dead") && !name.hasPrefix("chard.waiting.")
-            for list in keys.lists(of: name) {
-                let length = try next().integer
-                queue.ready = length.flatMap { length in queue.ready.map { $0 + length + (abandoned[list] ?? 0) } }
-                queue.held += held[list] ?? 0
-                if awaitsWorker, length ?? 0 > 0 { filled.append((queues.count, list)) }
-            }
+            let filledKeys = try Self.readLists(keys.lists(of: name), into: &queue, leased: leased, from: &replies)
+            if Self.isServedByWorkers(name) { filled += filledKeys.map { FilledList(queueIndex: index, key: $0) } }
 
-            let delayed = try next().integer ?? 0
-            let due = try next().integer ?? 0
-            queue.ready? += due
-            queue.delayed = max(0, delayed - due)
-            queue.overdue = try next().numbersByName.values.first.map { max(0, Double(time) - $0) / 1000 } ?? 0
-            let newestDue = try next().texts.first
-            queue.consumers = try next().texts.count { leases[$0] ?? 0 > Double(time) }
-            if due > 0, queue.consumers == 0 { unmoved.append((queues.count, due, newestDue)) }
-            own += delayed
+            let delayed = try Self.readDelayed(into: &queue, now: leases.now, from: &replies)
+            queue.consumers = try replies.next().texts.count(where: leases.isLive)
+            if delayed.due > 0, queue.consumers == 0 {
+                unmoved.append(UnmovedMessages(queueIndex: index, count: delayed.due, newestReceipt: delayed.newestDue))
+            }
+            ownCount += delayed.total
             queues.append(queue)
         }
-
-        // Celery's workers restore the earliest first.
-        for (due, isGone) in zip(unmoved, try Self.areRestored(unmoved.map(\.newest), on: link)) where isGone {
-            queues[due.queue].ready? -= due.count
-            queues[due.queue].overdue = 0
-            own -= due.count
-        }
+        ownCount -= try discountRestored(among: unmoved, on: link)
 
         // Workers go on between the commands, so only what exceeds Chard's share at both ends counts.
-        server.heldByOthers = max(0, min(unackedBefore, try next().integer ?? 0) - own)
+        let unackedAfter = try replies.nextCount()
+        server.heldByOthers = max(0, min(unackedBefore, unackedAfter) - ownCount)
         return filled
+    }
+
+    /// False for dead-letter queues and holding queues.
+    private static func isServedByWorkers(_ queue: String) -> Bool {
+        !queue.hasSuffix(".dead") && !queue.hasPrefix("chard.waiting.")
+    }
+
+    private static func readLeasedCounts(
+        of leases: Leases,
+        from replies: inout Replies
+    ) throws(BrokerError) -> LeasedCounts {
+        var counts = LeasedCounts()
+        for id in leases.ends.keys {
+            let isLive = leases.isLive(id)
+            for list in try replies.next().texts {
+                if isLive { counts.held[list, default: 0] += 1 } else { counts.abandoned[list, default: 0] += 1 }
+            }
+        }
+        return counts
+    }
+
+    /// Adds the messages of a queue's lists to its counts, and returns the lists that are not empty.
+    private static func readLists(
+        _ lists: [String],
+        into queue: inout Queue,
+        leased: LeasedCounts,
+        from replies: inout Replies
+    ) throws(BrokerError) -> [String] {
+        var filled: [String] = []
+        for list in lists {
+            queue.held += leased.held[list] ?? 0
+            guard let length = try replies.next().integer else {
+                queue.ready = nil
+                continue
+            }
+            queue.ready? += length + (leased.abandoned[list] ?? 0)
+            if length > 0 { filled.append(list) }
+        }
+        return filled
+    }
+
+    /// Adds a queue's delayed messages to its counts.
+    private static func readDelayed(
+        into queue: inout Queue,
+        now: Int,
+        from replies: inout Replies
+    ) throws(BrokerError) -> (total: Int, due: Int, newestDue: String?) {
+        let total = try replies.nextCount()
+        let due = try replies.nextCount()
+        let firstDueTime = try replies.next().numbersByName.values.first
+        let newestDue = try replies.next().texts.first
+
+        queue.ready? += due
+        queue.delayed = max(0, total - due)
+        if let firstDueTime { queue.overdue = max(0, Double(now) - firstDueTime) / 1000 }
+        return (total, due, newestDue)
+    }
+
+    /// Removes from the counts the due messages that Celery's workers have restored, and returns their number.
+    private mutating func discountRestored(
+        among unmoved: [UnmovedMessages],
+        on link: RedisBrokerLink
+    ) throws(BrokerError) -> Int {
+        // Celery's workers restore the earliest first, so the newest stands for all.
+        let areRestored = try Self.areRestored(unmoved.map(\.newestReceipt), on: link)
+        var count = 0
+        for (messages, isRestored) in zip(unmoved, areRestored) where isRestored {
+            queues[messages.queueIndex].ready? -= messages.count
+            queues[messages.queueIndex].overdue = 0
+            count += messages.count
+        }
+        return count
     }
 }
 

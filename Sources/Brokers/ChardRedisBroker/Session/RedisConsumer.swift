@@ -91,6 +91,22 @@ final class RedisConsumer {
     /// Whether it holds so many messages that no slot runs out of work while a fetch waits a little.
     var hasEnoughWork: Bool { heldCount > max(2 * (concurrency ?? prefetch), prefetch / 2) }
 
+    /// Clears every reason to fetch, because a fetch is being sent. Its reply decides what the consumer does next.
+    func noteFetchSent() {
+        wantsFetch = false
+        hasDueMessages = false
+        isWatching = false
+        nextDueCheck = .distantFuture
+        nextPoll = .distantFuture
+        isHeldBack = false
+    }
+
+    /// Makes the consumer fetch its due messages, because `nextDueCheck` has passed.
+    func noteDueTimeReached() {
+        hasDueMessages = true
+        nextDueCheck = .distantFuture
+    }
+
     /// Adapts the size of the next batch to the size of these messages.
     func noteBatch(count: Int, bytes: Int) {
         guard count > 0 else { return }

@@ -24,7 +24,7 @@ final class RedisListener {
     private var pingedAt: MonotonicTime?
 
     /// - Parameter commands: The connection whose reads are tracked. It must have no replies due.
-    init(beside commands: RedisBrokerLink, name: String, lease: String) throws(BrokerError) {
+    init(tracking commands: RedisBrokerLink, name: String, lease: String) throws(BrokerError) {
         link = try RedisBrokerLink(
             commands.broker,
             url: commands.url,
@@ -93,6 +93,7 @@ final class RedisListener {
         case ("message", 3) where parts[1].text == Self.invalidations:
             notices.append(.changed(keys: parts[2].array?.compactMap(\.text)))
         case ("message", 3): notices.append(.wake(queue: parts[2].text ?? ""))
+        // While a ping is unanswered, the next reply that is no message belongs to it.
         default: return pingedAt.take() != nil
         }
         return true

@@ -32,12 +32,13 @@ final class RedisSession: BrokerSession {
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         guard !isClosed else { return .distantFuture }
         guard let connection = current else { return reconnect(now) }
-        if connection.link != nil { connection.receive(now: now, isReadable: ready.contains(.read)) }
+        if !connection.isInterrupted { connection.receive(now: now, isReadable: ready.contains(.read)) }
         if let error = connection.failure.take() {
-            interrupt(connection, error)
+            interrupt(connection, after: error)
             return now
         }
-        guard connection.link != nil else { return reconnect(now) }
+        guard !connection.isInterrupted else { return reconnect(now) }
+
         do throws(BrokerError) {
             try deliver(connection)
         } catch {
@@ -51,7 +52,8 @@ final class RedisSession: BrokerSession {
 
     func lose(_ error: BrokerError) {
         guard let connection = current else { return }
-        if connection.link != nil || connection.failure != nil { connector.lost(error) }
+        // The connector already knows about an interruption whose failure the session has taken.
+        if !connection.isInterrupted || connection.failure != nil { connector.lost(error) }
         abandon(connection)
         delegate?.sessionDidLose(error)
     }
@@ -66,9 +68,7 @@ final class RedisSession: BrokerSession {
 
     private func abandon(_ connection: RedisSessionConnection) {
         if connection.hasLease { connector.abandoned.append(connection.releaseCall) }
-        connection.keeper = nil
-        for case .waiter(let done) in connection.round { done() }
-        for done in connection.waiters { done() }
+        connection.abandon()
         current = nil
     }
 
@@ -78,7 +78,7 @@ final class RedisSession: BrokerSession {
         for event in events where current === connection { try delegate?.session(connection, received: event) }
     }
 
-    private func interrupt(_ connection: RedisSessionConnection, _ error: BrokerError) {
+    private func interrupt(_ connection: RedisSessionConnection, after error: BrokerError) {
         connector.lost(error)
         guard connection.isResumable else { return lose(error) }
         connection.requeueUndelivered()

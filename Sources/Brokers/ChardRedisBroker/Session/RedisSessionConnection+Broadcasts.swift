@@ -1,29 +1,5 @@
 import ChardRedis
 
-/// A subscription to a fanout exchange, which is a set of Pub/Sub patterns.
-struct RedisSubscriber {
-    let exchange: String
-    var keys: [String]
-    let channel: RedisChannel
-    /// The queue that collects its messages. Nil if they go straight to the channel.
-    let queue: String?
-    /// The subscription's name, or an empty string for the subscriber of a queue.
-    var name = ""
-
-    init(_ exchange: String, keys: [String], channel: RedisChannel, queue: String?) {
-        self.exchange = exchange
-        self.keys = keys
-        self.channel = channel
-        self.queue = queue
-    }
-
-    /// Redis sends a message once for each pattern that matches. A key without wildcards takes precedence.
-    func wants(pattern: String, channel name: String, _ names: RedisKeys) -> Bool {
-        let exact = keys.first { names.channel(of: exchange, key: $0) == name }
-        return (exact.map { [$0] } ?? keys).contains { names.pattern(of: exchange, key: $0) == pattern }
-    }
-}
-
 /// Subscribing to exchanges, and publishing on a session.
 extension RedisSessionConnection {
     func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
@@ -32,44 +8,55 @@ extension RedisSessionConnection {
 
     func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { (channel) throws(BrokerError) in
-            let name = subscription.name
-            if subscription.hasFixedName { try own(.name(name), by: channel) }
+            if subscription.hasFixedName { try own(.name(subscription.name), by: channel) }
             let route = try failingConnectionOnError { () throws(BrokerError) in
                 var router = RedisRouter(try settledPublisher().link)
                 return try router.route(exchange: subscription.exchange, key: "")
             }
             if case .broadcast = route {
-                var subscriber = RedisSubscriber(
-                    subscription.exchange,
-                    keys: subscription.keys,
-                    channel: channel,
-                    queue: nil
-                )
-                subscriber.name = name
-                subscribers.append(subscriber)
-                return try updateListener()
+                try addSubscriber(for: subscription, on: channel)
+            } else {
+                try consumeList(for: subscription, on: channel)
             }
-            // Celery's workers send their replies to a list.
-            try own(.queue(name), by: channel)
-            for key in subscription.keys { try own(binding(key, of: subscription), by: channel) }
-            let consumer = makeConsumer(name, subscription.tag, channel)
-            consumer.needsAcknowledgement = false
-            try start(consumer)
         }
     }
 
-    func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) throws(BrokerError)
-    {
+    private func addSubscriber(for subscription: Subscription, on channel: RedisChannel) throws(BrokerError) {
+        let subscriber = FanoutSubscriber(
+            exchange: subscription.exchange,
+            keys: subscription.keys,
+            channel: channel,
+            target: .subscription(name: subscription.name)
+        )
+        subscribers.append(subscriber)
+        try updateListener()
+    }
+
+    /// Subscribes to an exchange that writes to lists, such as the one to which Celery's workers send their replies.
+    private func consumeList(for subscription: Subscription, on channel: RedisChannel) throws(BrokerError) {
+        try own(.queue(subscription.name), by: channel)
+        for key in subscription.keys { try own(binding(key, of: subscription), by: channel) }
+        let consumer = makeConsumer(of: subscription.name, tag: subscription.tag, channel: channel)
+        consumer.needsAcknowledgement = false
+        try start(consumer)
+    }
+
+    func listen(
+        _ isListening: Bool,
+        to key: String,
+        in subscription: Subscription,
+        channel: UInt16
+    ) throws(BrokerError) {
         try onChannel(channel) { (channel) throws(BrokerError) in
-            guard let index = subscribers.firstIndex(where: { $0.name == subscription.name }) else {
-                let binding = binding(key, of: subscription)
-                if isListening { return try own(binding, by: channel) }
-                _ = try write(drop(binding), "removing a binding")
-                return
+            if let index = subscribers.firstIndex(where: { $0.target == .subscription(name: subscription.name) }) {
+                subscribers[index].keys.removeAll { $0 == key }
+                if isListening { subscribers[index].keys.append(key) }
+                try updateListener()
+            } else if isListening {
+                try own(binding(key, of: subscription), by: channel)
+            } else {
+                _ = try write(disown(binding(key, of: subscription)), "removing a binding")
             }
-            subscribers[index].keys.removeAll { $0 == key }
-            if isListening { subscribers[index].keys.append(key) }
-            try updateListener()
         }
     }
 
@@ -113,7 +100,7 @@ extension RedisSessionConnection {
     func openListener() throws(BrokerError) {
         guard listener == nil else { return }
         try failingConnectionOnError { () throws(BrokerError) in
-            listener = try RedisListener(beside: try settledPublisher().link, name: name, lease: lease.id)
+            listener = try RedisListener(tracking: try settledPublisher().link, name: name, lease: lease.id)
         }
         try updateListener()
     }
@@ -156,19 +143,19 @@ extension RedisSessionConnection {
 
     /// Passes a broadcast to each subscriber that wants it, directly or through its queue.
     private func distribute(_ json: [UInt8], pattern: String, channel: String) {
-        for subscriber in subscribers where subscriber.wants(pattern: pattern, channel: channel, broker.keys) {
-            guard let queue = subscriber.queue else {
-                deliver(json, from: "", on: subscriber.channel, held: nil)
-                continue
+        for subscriber in subscribers where subscriber.wants(pattern: pattern, channel: channel, names: broker.keys) {
+            switch subscriber.target {
+            case .subscription: deliver(json, from: "", on: subscriber.channel, held: nil)
+            case .queue(let queue): operations.append(pushCall(json, to: queue))
             }
-
-            let list = broker.keys.list(queue, step: broker.step(of: 0, in: queue))
-            let ignoresMaxMemory = 1
-            let unlimitedLifetime = 0
-            let noCondition = ""
-            operations.append(
-                ScriptCall(broker.scripts.push, queue, list, ignoresMaxMemory, unlimitedLifetime, noCondition, json)
-            )
         }
+    }
+
+    private func pushCall(_ json: [UInt8], to queue: String) -> ScriptCall {
+        let list = broker.keys.list(queue, step: broker.step(of: 0, in: queue))
+        let ignoresMaxMemory = 1
+        let unlimitedLifetime = 0
+        let noCondition = ""
+        return ScriptCall(broker.scripts.push, queue, list, ignoresMaxMemory, unlimitedLifetime, noCondition, json)
     }
 }

@@ -35,8 +35,9 @@ extension RedisSessionConnection {
 
     func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { channel in
-            requests.append(makeConsumer(queue, "", channel))
-            requests.last?.fetchID = id
+            let consumer = makeConsumer(of: queue, tag: "", channel: channel)
+            consumer.fetchID = id
+            singleFetches.append(consumer)
         }
         keepsDeliveries = true
         // A worker flushes at the end of its turn.
@@ -45,12 +46,9 @@ extension RedisSessionConnection {
 
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { (channel) throws(BrokerError) in
-            let attempt = "consuming from queue \(queue)"
-            if try write(ScriptCall(broker.scripts.queueExists, queue), attempt)?.isNull == true {
-                throw .missingQueue(queue, attempt: attempt)
-            }
+            try checkExistence(of: queue)
 
-            let consumer = makeConsumer(queue, consumerTag, channel)
+            let consumer = makeConsumer(of: queue, tag: consumerTag, channel: channel)
             let settings = prepared[queue]
             consumer.isExclusive = settings?.partition != nil
             consumer.concurrency = settings?.concurrency
@@ -64,12 +62,26 @@ extension RedisSessionConnection {
             keepsDeliveries = true
             if keeper == nil { keeper = RedisLeaseKeeper(broker, name: name, lease: lease.id) }
 
-            // Redis keeps no broadcasts, so they are collected in the queue's list from now on.
-            guard !subscribers.contains(where: { $0.queue == queue }) else { return }
-            for binding in settings?.redisBindings ?? [] where binding.type == "fanout" {
-                subscribers.append(RedisSubscriber(binding.exchange, keys: ["", "#"], channel: channel, queue: queue))
-                try updateListener()
-            }
+            if let settings { try collectBroadcasts(in: settings, on: channel) }
+        }
+    }
+
+    /// Throws if the queue does not exist. During an interruption, it is assumed to exist.
+    private func checkExistence(of queue: String) throws(BrokerError) {
+        let attempt = "consuming from queue \(queue)"
+        guard let reply = try write(ScriptCall(broker.scripts.queueExists, queue), attempt) else { return }
+        if reply.isNull { throw .missingQueue(queue, attempt: attempt) }
+    }
+
+    /// Redis keeps no broadcasts, so those of the queue's fanout exchanges are collected in its list from now on.
+    private func collectBroadcasts(in queue: QueueSettings, on channel: RedisChannel) throws(BrokerError) {
+        let target = FanoutSubscriber.Target.queue(queue.name)
+        guard !subscribers.contains(where: { $0.target == target }) else { return }
+        for binding in queue.redisBindings where binding.type == "fanout" {
+            subscribers.append(
+                FanoutSubscriber(exchange: binding.exchange, keys: ["", "#"], channel: channel, target: target)
+            )
+            try updateListener()
         }
     }
 
@@ -97,7 +109,7 @@ extension RedisSessionConnection {
         wake()
     }
 
-    func makeConsumer(_ queue: String, _ tag: String, _ channel: RedisChannel) -> RedisConsumer {
+    func makeConsumer(of queue: String, tag: String, channel: RedisChannel) -> RedisConsumer {
         RedisConsumer(queue, tag: tag, channel: channel, keys: broker.keys)
     }
 
@@ -113,7 +125,7 @@ extension RedisSessionConnection {
         consumers.removeAll { $0 === consumer }
         for other in consumers { other.isHeldBack = false }
         guard !consumers.contains(where: { $0.queue == consumer.queue }) else { return }
-        operations.append(drop(.consumer(queue: consumer.queue)))
+        operations.append(disown(.consumer(queue: consumer.queue)))
         wake()
     }
 

@@ -3,7 +3,7 @@ import ChardIO
 import ChardRedis
 import DequeModule
 
-/// Sending a round of commands, and handling its replies.
+/// Deciding when a round of commands starts, and sending it.
 extension RedisSessionConnection {
     /// The serial numbers of settled deliveries.
     struct Settlements {
@@ -36,6 +36,18 @@ extension RedisSessionConnection {
         let wanted: Int
     }
 
+    /// The `mode` of a request in `settle.lua`.
+    private enum FetchMode: String {
+        /// A single fetch, without a consumer.
+        case once
+        /// Only the oldest consumer of the queue gets messages.
+        case exclusive
+        /// Other consumers wake this one when it is idle.
+        case shared
+        /// The consumer cannot be woken, so it polls when it is idle.
+        case polling
+    }
+
     /// One command of a round, with what is needed to handle its reply.
     enum Step {
         case settle(Settlements, [Fetch])
@@ -54,9 +66,10 @@ extension RedisSessionConnection {
 
     /// A call costs Redis as much as ten messages, so under a backlog the rounds are this far apart.
     private static let spacing = Duration.milliseconds(2)
-
-    /// The messages of a fetch follow the next step, the time until a delayed message is due, and the number of due messages.
-    private static let fetchHeaderLength = 3
+    /// How often the session checks whether the server is still silent during a round.
+    private static let silenceCheckInterval = Duration.milliseconds(250)
+    /// The longest time between turns while the session yields to Celery, so that it notices each quiet phase.
+    private static let yieldingInterval = Duration.milliseconds(25)
 
     // MARK: Sending
 
@@ -64,16 +77,14 @@ extension RedisSessionConnection {
     func flush(fetching: Bool = true) {
         guard round.isEmpty, let link else { return }
         let now = MonotonicTime.now
-        let hasEnoughWork = fetching && mayWait(at: now)
+        let hasEnoughWork = fetching && canPostponeFetch(at: now)
         if hasEnoughWork, settlements.starting.isEmpty { return }
 
         if operations.isEmpty { settlements.front += exchange(&requeuedAfterOperations, with: []) }
         if !fetching || upkeep.quietTime(at: now) == nil {
             // A consumer must be registered before it fetches, and its messages must be back before it leaves.
             appendSettlement(fetching: fetching && !hasEnoughWork && operations.isEmpty, to: link)
-            for call in operations { append(call, .operation(call), to: link) }
-            if !operations.isEmpty { operations = [] }
-            while let done = waiters.popLast() { append(RedisCommand("PING"), .waiter(done), to: link) }
+            appendOperations(to: link)
         }
         if fetching {
             appendTracking(to: link)
@@ -87,10 +98,11 @@ extension RedisSessionConnection {
     }
 
     /// Whether the next fetch can wait, because the last round was recent and the consumers have enough work.
-    private func mayWait(at now: MonotonicTime) -> Bool {
-        now < roundStart.advanced(by: Self.spacing) && settlements.front.isEmpty && operations.isEmpty
-            && requests.isEmpty && consumers.contains(where: \.hasEnoughWork)
-            && consumers.allSatisfy { $0.hasEnoughWork || !$0.needsFetch }
+    private func canPostponeFetch(at now: MonotonicTime) -> Bool {
+        guard now < roundStart.advanced(by: Self.spacing) else { return false }
+        guard settlements.front.isEmpty, operations.isEmpty, singleFetches.isEmpty else { return false }
+        guard consumers.contains(where: \.hasEnoughWork) else { return false }
+        return consumers.allSatisfy { $0.hasEnoughWork || !$0.needsFetch }
     }
 
     func append(_ call: ScriptCall, _ step: Step, to link: RedisBrokerLink) {
@@ -103,8 +115,15 @@ extension RedisSessionConnection {
         round.append(step)
     }
 
+    /// Appends the pending operations, and then a `PING` for each waiter, whose reply shows that Redis has them.
+    private func appendOperations(to link: RedisBrokerLink) {
+        for call in operations { append(call, .operation(call), to: link) }
+        if !operations.isEmpty { operations = [] }
+        while let done = waiters.popLast() { append(RedisCommand("PING"), .waiter(done), to: link) }
+    }
+
     private func appendSettlement(fetching: Bool, to link: RedisBrokerLink) {
-        var hasFetches: Bool { !requests.isEmpty || consumers.contains(where: \.needsFetch) }
+        var hasFetches: Bool { !singleFetches.isEmpty || consumers.contains(where: \.needsFetch) }
         guard settlements.hasMessages || (fetching && hasFetches) else {
             for channel in exchange(&settlements.pings, with: []) { post(.pong(channel: channel)) }
             return
@@ -121,7 +140,7 @@ extension RedisSessionConnection {
         for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
 
         var fetchers = fetching ? sharedWindow.fetchers(among: consumers) : []
-        if fetching, !requests.isEmpty { fetchers += exchange(&requests, with: []) }
+        if fetching, !singleFetches.isEmpty { fetchers += exchange(&singleFetches, with: []) }
         let fetches = fetchers.map { addFetch(of: $0, to: &call) }
         append(call, .settle(sent, fetches), to: link)
     }
@@ -136,32 +155,30 @@ extension RedisSessionConnection {
         call.add(wanted)
         call.add(dueWanted)
         call.add(firstSerial)
-        call.add(fetchMode(of: consumer))
+        call.add(fetchMode(of: consumer).rawValue)
         call.add(consumer.recordEnd)
-        if let window = consumer.window { call.add(window.room) } else { call.add("") }
-        if consumer.window?.keepsKombuOrder == true { call.add(consumer.priority) } else { call.add("") }
+        // An empty argument means that the consumer has no shared window, or no rank in it.
+        if let window = consumer.window {
+            call.add(window.room)
+            if window.keepsKombuOrder { call.add(consumer.priority) } else { call.add("") }
+        } else {
+            call.add("")
+            call.add("")
+        }
 
-        consumer.wantsFetch = false
-        consumer.hasDueMessages = false
-        consumer.isWatching = false
-        consumer.nextDueCheck = .distantFuture
-        consumer.nextPoll = .distantFuture
-        consumer.isHeldBack = false
+        consumer.noteFetchSent()
         return Fetch(consumer: consumer, firstSerial: firstSerial, wanted: wanted)
     }
 
-    /// The `mode` of a request in `settle.lua`.
-    private func fetchMode(of consumer: RedisConsumer) -> String {
-        if consumer.fetchID != nil { return "once" }
-        if consumer.isExclusive { return "exclusive" }
-        return listener?.canBeWoken == true ? "shared" : "polling"
+    private func fetchMode(of consumer: RedisConsumer) -> FetchMode {
+        if consumer.fetchID != nil { return .once }
+        if consumer.isExclusive { return .exclusive }
+        return canBeWoken ? .shared : .polling
     }
 
     /// Redis reports the next change of the keys that `EXISTS` reads. Its reply covers the time since the fetch.
     private func appendTracking(to link: RedisBrokerLink) {
-        guard listener?.isTracking == true, consumers.contains(where: { $0.isWatching && !$0.isTracked }) else {
-            return
-        }
+        guard isTrackingKeys, consumers.contains(where: { $0.isWatching && !$0.isTracked }) else { return }
         let watchers = consumers.filter { $0.isWatching && !$0.isTracked }
         for consumer in watchers { consumer.isTracked = true }
         append(RedisCommand("CLIENT", "CACHING", "YES"), .ignored, to: link)
@@ -179,9 +196,15 @@ extension RedisSessionConnection {
         append(RedisCommand("EXISTS", arguments: keys), .listCheck(idle), to: link)
     }
 
-    func isWokenWhenDue(_ consumer: RedisConsumer) -> Bool { consumer.isWatching && listener?.canBeWoken == true }
+    func isWokenWhenDue(_ consumer: RedisConsumer) -> Bool { consumer.isWatching && canBeWoken }
 
-    private var nextPoll: MonotonicTime { .now.advanced(by: broker.keys.settings.pollingInterval) }
+    /// Whether other consumers can wake this session. They cannot before it has a listener.
+    private var canBeWoken: Bool { listener?.canBeWoken ?? false }
+
+    /// Whether Redis reports changes of keys to this session. It does not before the session has a listener.
+    var isTrackingKeys: Bool { listener?.isTracking ?? false }
+
+    var nextPoll: MonotonicTime { .now.advanced(by: broker.keys.settings.pollingInterval) }
 
     /// Waits until Redis has all settlements and operations, or the sockets have failed.
     func finishRounds() {
@@ -191,170 +214,18 @@ extension RedisSessionConnection {
                 flush(fetching: false)
                 continue
             }
-            do { try handle(try link.nextReply(), link) } catch { fail(error) }
+            do { try handle(try link.nextReply(), from: link) } catch { fail(error) }
             wake()
-        }
-    }
-
-    // MARK: Receiving
-
-    /// Handles what has arrived and what is due. Sets `failure` if the sockets fail.
-    func receive(now: MonotonicTime, isReadable: Bool) {
-        guard let link else { return }
-        do throws(BrokerError) {
-            if isReadable { try link.io { (stream) throws(RedisError) in try stream.receive() } }
-            while let reply = link.stream.takeReply() { try handle(reply, link) }
-            if !round.isEmpty {
-                try link.io { (stream) throws(RedisError) in try stream.checkSilence(since: roundStart) }
-            }
-            try receiveBroadcasts(isReadable: isReadable)
-            for consumer in consumers where consumer.nextDueCheck <= now {
-                consumer.hasDueMessages = true
-                consumer.nextDueCheck = .distantFuture
-            }
-            guard now >= upkeep.nextRestore else { return }
-            do throws(BrokerError) {
-                try restoreOverdueMessages(now)
-            } catch  where !error.endsConnection {
-                logger.warning("\(error)")
-            }
-        } catch {
-            fail(error)
         }
     }
 
     /// The latest time for the next turn.
     func deadline(after now: MonotonicTime) -> MonotonicTime {
         // Only a silent server leaves a round unfinished.
-        guard round.isEmpty else { return now.advanced(by: .milliseconds(250)) }
+        guard round.isEmpty else { return now.advanced(by: Self.silenceCheckInterval) }
         let spaced = roundStart.advanced(by: Self.spacing)
         if now < spaced, consumers.contains(where: \.hasEnoughWork) { return spaced }
-        if upkeep.yieldsToCelery { return upkeep.quietTime(at: now) ?? now.advanced(by: .milliseconds(25)) }
+        if upkeep.yieldsToCelery { return upkeep.quietTime(at: now) ?? now.advanced(by: Self.yieldingInterval) }
         return consumers.reduce(upkeep.next) { min($0, $1.nextDueCheck, $1.nextPoll) }
-    }
-
-    private func handle(_ reply: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
-        guard let step = round.first else {
-            _ = try link.checked(reply, "talking to \(url)")
-            throw BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "received an unexpected reply")
-        }
-        switch step {
-        case .settle(let sent, let fetches):
-            // After an error the step stays in the round, so that its settlements are sent again.
-            if let replies = try link.checked(reply, "fetching messages from \(url)").array {
-                settled(sent, fetches: fetches, replies: replies)
-            } else {
-                settlements.merge(sent)
-                requests = fetches.map(\.consumer).filter { $0.fetchID != nil && !$0.isCancelled } + requests
-                leaseState = .missing
-            }
-        case .operation:
-            do throws(BrokerError) {
-                _ = try link.checked(reply, "updating a consumer")
-            } catch  where !error.endsConnection {
-                // Repeating it would fail again. A consumer that was not registered is cancelled by its first fetch.
-                logger.warning("\(error)")
-            }
-        case .waiter(let done): done()
-        case .listCheck(let idle):
-            if reply.integer != 0 { for consumer in idle { consumer.wantsFetch = true } }
-        case .renewal: renewed(try link.checked(reply, "renewing the lease at \(url)"))
-        case .extended(let time): if reply.integer == 1 { noteRenewal(at: time) } else { upkeep.requestFullRenewal() }
-        case .expiredLeases: if reply.integer != 0 { upkeep.requestFullRenewal() }
-        case .role: try checkMaster(reply, link)
-        case .statistics: upkeep.noteStatistics(reply.text ?? "")
-        case .ignored: break
-        }
-        round.removeFirst()
-        if round.isEmpty, leaseState != .held { try recoverLease(on: link) }
-    }
-
-    private func settled(_ sent: Settlements, fetches: [Fetch], replies: [RedisValue]) {
-        for serial in [sent.acknowledged, sent.front, sent.back].joined() { copies[serial] = nil }
-        confirmedStarts += sent.starting
-
-        let heldCount = sharedWindow.heldCount
-        for (fetch, reply) in zip(fetches, replies) { received(reply.array ?? [], fetch) }
-        if sharedWindow.heldCount == heldCount { sharedWindow.noteEmptyFetch(of: fetches) }
-
-        for channel in sent.pings where channels[channel] != nil { post(.pong(channel: channel)) }
-    }
-
-    /// Delivers the messages that one consumer has fetched. `settle.lua` describes the reply.
-    private func received(_ reply: [RedisValue], _ fetch: Fetch) {
-        guard reply.count >= Self.fetchHeaderLength else { return }
-        let consumer = fetch.consumer
-        let count = reply.count - Self.fetchHeaderLength
-        let dueCount = reply[2].integer ?? 0
-        guard !consumer.isCancelled else {
-            settlements.front += fetch.firstSerial..<fetch.firstSerial + count
-            return
-        }
-
-        let size = reply.reduce(0) { $0 + ($1.bytes?.count ?? 0) }
-        if bytes.isEmpty { bytes.reserveCapacity(size) }
-        for (offset, value) in reply.dropFirst(Self.fetchHeaderLength).enumerated() {
-            let serial = fetch.firstSerial + offset
-            let isDue = offset < dueCount
-            var held: RedisChannel.Held?
-            if consumer.needsAcknowledgement {
-                consumer.countHeld(1, isDue: isDue)
-                held = RedisChannel.Held(serial: serial, consumer: consumer, isDue: isDue)
-            } else {
-                settlements.acknowledged.append(serial)
-            }
-            deliver(value.bytes ?? [], from: consumer.queue, on: consumer.channel, held: held)
-        }
-
-        if let id = consumer.fetchID {
-            if count == 0 { post(.fetchedNothing(id: id)) }
-            return
-        }
-
-        consumer.noteBatch(count: count, bytes: size)
-        consumer.window?.noteFetch(of: consumer, count: count - dueCount)
-        let next = RedisScripts.Next(rawValue: reply[0].integer ?? 0) ?? .fetch
-        let wasSkipped = next == .fetch && count == dueCount
-        consumer.skippedFetches = wasSkipped ? consumer.skippedFetches + 1 : 0
-        schedule(next, for: consumer, millisecondsUntilDue: reply[1].integer ?? -1)
-    }
-
-    /// - Parameter millisecondsUntilDue: Negative if the queue has no delayed message.
-    private func schedule(_ next: RedisScripts.Next, for consumer: RedisConsumer, millisecondsUntilDue: Int) {
-        let hasDelayedMessage = millisecondsUntilDue >= 0
-        var pause = Duration.seconds(60)
-        if hasDelayedMessage { pause = min(pause, .milliseconds(millisecondsUntilDue)) }
-
-        consumer.isInLine = next == .wait || next == .watch
-        switch next {
-        case .fetch:
-            consumer.wantsFetch = true
-            if hasDelayedMessage { consumer.nextDueCheck = .now.advanced(by: pause) }
-        case .wait:
-            break
-        case .watch:
-            consumer.isWatching = true
-            consumer.isTracked = false
-            if listener?.isTracking != true { consumer.nextPoll = nextPoll }
-            consumer.nextDueCheck = .now.advanced(by: pause)
-        case .cancel:
-            cancel(consumer)
-            post(.consumerCancelled(channel: consumer.channel.number))
-        }
-    }
-
-    /// Adds a message to the batch that the delegate gets next.
-    func deliver(_ json: [UInt8], from queue: String, on channel: RedisChannel, held: RedisChannel.Held?) {
-        let parts = reader.append(json, from: queue, to: &bytes)
-        if let held { copies[held.serial] = Copy(json: json, consumer: held.consumer, priority: parts.priority) }
-        let tag = channel.nextTag(for: held)
-        let receipt = held.map { lease.receipt($0.serial) }
-        var delivery = BrokerDelivery(parts, channel: channel.number, tag: tag, receipt: receipt)
-        if let id = held?.consumer.fetchID {
-            delivery.origin = .fetch(id: id)
-        } else if let held {
-            delivery.origin = held.isDue ? .due : .queue
-        }
-        deliveries.append(delivery)
     }
 }

@@ -12,6 +12,9 @@ extension RedisSessionConnection {
         private static let quietLength = 25
         /// This many calls of `WATCH` between two readings mean that one of Celery's workers is starting over and over.
         private static let contendedWatchCount = 100
+        /// For how many milliseconds renewals must have been on time before the session may end other leases.
+        private static let minSteadyTime = 7500
+        private static let fullRenewalInterval = Duration.seconds(300)
 
         var next: MonotonicTime
         /// An idle session renews with one command. It needs the script only to read Redis's clock, and to end leases.
@@ -23,7 +26,7 @@ extension RedisSessionConnection {
         /// Where the search for overdue messages continues.
         var restoreRank = 0
         /// The time of the last renewal, in milliseconds by Redis's clock.
-        var renewed = 0
+        var lastRenewal = 0
         /// The time since which all renewals were on time, by the same clock.
         var steadySince = 0
         /// Redis's clock minus the monotonic one, in milliseconds.
@@ -38,7 +41,10 @@ extension RedisSessionConnection {
 
         /// After an outage, the others get 10 s to reconnect and renew their leases. It is asked for the next renewal,
         /// which comes two seconds later.
-        var mayEndLeases: Bool { renewed - steadySince >= 7500 }
+        var mayEndLeases: Bool { lastRenewal - steadySince >= Self.minSteadyTime }
+
+        /// Whether a renewal has told the session Redis's time.
+        var knowsServerTime: Bool { lastRenewal > 0 }
 
         /// By Redis's clock, in milliseconds.
         func serverTime(at now: MonotonicTime) -> Int { Int(now.nanoseconds / 1_000_000) + clockOffset }
@@ -46,6 +52,18 @@ extension RedisSessionConnection {
         mutating func requestFullRenewal() {
             next = .now
             nextFullRenewal = .now
+        }
+
+        /// Records a renewal. It is late if more than `maxGap` has passed since the last one. Both are in milliseconds.
+        mutating func noteRenewal(at time: Int, maxGap: Int) {
+            if abs(time - lastRenewal) > maxGap { steadySince = time }
+            lastRenewal = time
+        }
+
+        /// Schedules the next full renewal, and sets the clock by the time in Redis's reply.
+        mutating func noteFullRenewal(at time: Int) {
+            nextFullRenewal = .now.advanced(by: Self.fullRenewalInterval)
+            clockOffset = time - Int(MonotonicTime.now.nanoseconds / 1_000_000)
         }
 
         /// Celery's workers return messages under `WATCH unacked`, and start again after each write to that hash. While
@@ -62,24 +80,37 @@ extension RedisSessionConnection {
             yieldsToCelery = count - (watchCount ?? count) >= Self.contendedWatchCount
             watchCount = count
         }
+
+        mutating func forgetStatistics() {
+            watchCount = nil
+            yieldsToCelery = false
+        }
     }
+
+    /// A session is busy if it has acknowledged this many messages since the last renewal.
+    private static let minBusyCount = 20
+    /// An idle session pings its listener in one of this many upkeeps.
+    private static let idlePingPeriod = 3
+    /// A session that consumes no tasks searches for expired leases in one of this many upkeeps.
+    private static let rareSearchPeriod = 5
+    /// A renewal is late after this many milliseconds, or after half of the lease's time.
+    private static let maxRenewalGap = 5000
 
     func appendUpkeep(_ now: MonotonicTime, to link: RedisBrokerLink) {
         upkeep.next = now.advanced(by: broker.renewal)
         upkeep.count += 1
 
-        let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= 20
+        let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= Self.minBusyCount
         let isIdle = !isBusy && copies.isEmpty && now < upkeep.nextFullRenewal
-        if !isIdle || upkeep.count.isMultiple(of: 3) { listener?.ping() }
+        if !isIdle || upkeep.count.isMultiple(of: Self.idlePingPeriod) { listener?.ping() }
         guard hasLease else { return append(RedisCommand("PING"), .ignored, to: link) }
-        if isIdle { appendIdleRenewal(now, to: link) } else { append(renewal(), .renewal, to: link) }
+        if isIdle { appendIdleRenewal(now, to: link) } else { append(takeRenewalCall(), .renewal, to: link) }
 
         guard keepsDeliveries else { return }
         if isBusy {
             append(RedisCommand("INFO", "commandstats"), .statistics, to: link)
         } else {
-            upkeep.watchCount = nil
-            upkeep.yieldsToCelery = false
+            upkeep.forgetStatistics()
         }
         if case .sentinel? = url.redis?.endpoint { append(RedisCommand("ROLE"), .role, to: link) }
     }
@@ -96,7 +127,7 @@ extension RedisSessionConnection {
 
         let isEven = upkeep.count.isMultiple(of: 2)
         // Other sessions leave most of the search for expired leases to those that consume tasks.
-        let searchesForExpiredLeases = keepsDeliveries ? !isEven : upkeep.count.isMultiple(of: 5)
+        let searchesForExpiredLeases = keepsDeliveries ? !isEven : upkeep.count.isMultiple(of: Self.rareSearchPeriod)
         if searchesForExpiredLeases, upkeep.mayEndLeases {
             append(RedisCommand("ZCOUNT", broker.keys.leases, "-inf", time), .expiredLeases, to: link)
         }
@@ -105,14 +136,13 @@ extension RedisSessionConnection {
     }
 
     func noteRenewal(at time: Int) {
-        let late = min(5000, Int(broker.keys.settings.lease / .milliseconds(2)))
-        if abs(time - upkeep.renewed) > late { upkeep.steadySince = time }
-        upkeep.renewed = time
+        let halfLease = Int(broker.keys.settings.lease / .milliseconds(2))
+        upkeep.noteRenewal(at: time, maxGap: min(Self.maxRenewalGap, halfLease))
         keeper?.noteRenewal()
     }
 
     /// The call of a full renewal. It takes the counts of acknowledgements from the consumers.
-    func renewal() -> ScriptCall {
+    func takeRenewalCall() -> ScriptCall {
         var call = ScriptCall(broker.scripts.renewLease, lease.id, upkeep.mayEndLeases ? 1 : 0)
         for consumer in consumers where consumer.finishedCount > 0 {
             call.add(consumer.queue)
@@ -122,74 +152,38 @@ extension RedisSessionConnection {
     }
 
     /// Handles the reply to a full renewal.
-    func renewed(_ reply: RedisValue) {
+    func handleRenewal(_ reply: RedisValue) {
         guard let parts = reply.array, parts.count == 3, let time = parts[0].integer else {
             leaseState = .missing
             return
         }
+        let requeuedCount = parts[1].integer ?? 0
+        let receipts = parts[2].array ?? []
+
         noteRenewal(at: time)
-        upkeep.nextFullRenewal = .now.advanced(by: .seconds(300))
-        upkeep.clockOffset = time - Int(MonotonicTime.now.nanoseconds / 1_000_000)
-        if let count = parts[1].integer, count > 0 {
-            logger.warning("requeued \(count.counted("message")) of workers whose leases have ended")
+        upkeep.noteFullRenewal(at: time)
+        if requeuedCount > 0 {
+            logger.warning("requeued \(requeuedCount.counted("message")) of workers whose leases have ended")
         }
 
-        // A reply that was lost has left messages that only Redis knows about.
-        var unknown = Set((parts[2].array ?? []).compactMap { lease.serial(ofReceipt: $0.bytes ?? []) })
-        for channel in channels.values { unknown.subtract(channel.held.values.lazy.map(\.serial)) }
-        unknown.subtract(
-            [settlements.acknowledged, settlements.starting, settlements.front, settlements.back].joined()
-        )
-        unknown.subtract(requeuedAfterOperations)
-        settlements.front += unknown
+        settlements.front += unknownSerials(among: receipts)
         for consumer in consumers { consumer.wantsFetch = true }
     }
 
+    /// The messages under the lease that only Redis knows about, because the reply that contained them was lost.
+    private func unknownSerials(among receipts: [RedisValue]) -> Set<Int> {
+        var unknown = Set(receipts.compactMap { lease.serial(ofReceipt: $0.bytes ?? []) })
+        for channel in channels.values { unknown.subtract(channel.held.values.lazy.map(\.serial)) }
+        let settled = [settlements.acknowledged, settlements.starting, settlements.front, settlements.back]
+        unknown.subtract(settled.joined())
+        unknown.subtract(requeuedAfterOperations)
+        return unknown
+    }
+
     /// A master that has lost a replica may have been replaced by it.
-    func checkMaster(_ role: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
+    func checkMaster(role: RedisValue, on link: RedisBrokerLink) throws(BrokerError) {
         let count = role.replicaCount ?? 0
         upkeep.maxReplicas = max(upkeep.maxReplicas, count)
         if count < max(1, upkeep.maxReplicas), link.stream.isFormerMaster { throw .formerMaster(url) }
-    }
-
-    /// Returns the messages that Celery's workers have held for longer than the visibility timeout, as they do themselves.
-    ///
-    /// Only those of this worker's queues, because another app in the same database may have a longer timeout.
-    func restoreOverdueMessages(_ now: MonotonicTime) throws(BrokerError) {
-        upkeep.nextRestore = now.advanced(by: .seconds(10))
-        guard keepsDeliveries else { return }
-        let link = try settledPublisher().link
-        let attempt = "restoring the messages of Celery's workers"
-        let timeout = Int(broker.keys.settings.visibilityTimeout.components.seconds)
-
-        // One command shows whether the script is needed, once Redis's clock is known.
-        let oldest = upkeep.serverTime(at: now) / 1000 - timeout
-        let overdue = RedisCommand("ZCOUNT", broker.keys.unackedIndex, "-inf", oldest)
-        if upkeep.renewed > 0, try link.call(overdue, attempt).integer == 0 { return }
-
-        let call = ScriptCall(broker.scripts.listOverdue, timeout, upkeep.restoreRank)
-        let reply = try link.call(call, attempt).array ?? []
-        var router = RedisRouter(link)
-        var count = 0
-        for index in stride(from: 1, to: reply.count - 1, by: 2) {
-            guard let tag = reply[index].bytes, let record = KombuMessage.parts(ofRecord: reply[index + 1].bytes ?? []),
-                case .queues(let names) = try router.route(exchange: record.exchange, key: record.routingKey),
-                let queue = names.first(where: { name in consumers.contains { $0.queue == name } })
-            else { continue }
-
-            var bytes: [UInt8] = []
-            let step = broker.step(of: reader.append(record.message, from: queue, to: &bytes).priority, in: queue)
-            var call = ScriptCall(broker.scripts.restoreOverdue, tag, record.message)
-            // The record does not say which of an exchange's queues the message came from.
-            for name in names { call.add(broker.keys.list(name, step: step)) }
-            count += try link.call(call, attempt).integer ?? 0
-            // The lease must be renewed in time.
-            if MonotonicTime.now.nanoseconds(since: now) > Duration.milliseconds(200).nanoseconds { break }
-        }
-
-        upkeep.restoreRank = count > 0 ? 0 : reply.first?.integer ?? 0
-        guard count > 0 else { return }
-        upkeep.nextRestore = now.advanced(by: .milliseconds(500))
-        logger.warning("requeued \(count.counted("message")) that Celery's workers held for over \(timeout) s")
     }
 }

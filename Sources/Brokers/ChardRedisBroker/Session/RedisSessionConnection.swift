@@ -44,11 +44,11 @@ final class RedisSessionConnection: BrokerConnection {
     var channels: [UInt16: RedisChannel] = [:]
     var consumers: [RedisConsumer] = []
     /// Single fetches, until they are sent.
-    var requests: [RedisConsumer] = []
+    var singleFetches: [RedisConsumer] = []
     let sharedWindow: RedisWindow
     var prepared: [String: QueueSettings] = [:]
     var partitions: [QueueSettings] = []
-    var subscribers: [RedisSubscriber] = []
+    var subscribers: [FanoutSubscriber] = []
     var confirmCount: UInt64 = 0
 
     /// The fetched messages, by their serial numbers.
@@ -108,7 +108,7 @@ final class RedisSessionConnection: BrokerConnection {
     func closeChannel(_ number: UInt16) {
         guard let channel = channels.removeValue(forKey: number) else { return }
         channel.settle(through: .max) { settlements.front.append($0.serial) }
-        requests.removeAll { $0.channel === channel }
+        singleFetches.removeAll { $0.channel === channel }
         for case .settle(_, let fetches) in round {
             for fetch in fetches where !fetch.consumer.isCancelled && fetch.consumer.channel === channel {
                 fetch.consumer.isCancelled = true
@@ -116,7 +116,7 @@ final class RedisSessionConnection: BrokerConnection {
         }
         deliveries.removeAll { $0.channel == number }
         for consumer in consumers where consumer.channel === channel { cancel(consumer) }
-        for property in channel.properties { operations.append(drop(property)) }
+        for property in channel.properties { operations.append(disown(property)) }
         subscribers.removeAll { $0.channel === channel }
         try? updateListener()
         wake()
@@ -185,7 +185,7 @@ final class RedisSessionConnection: BrokerConnection {
     }
 
     /// Forgets a property, and returns the call that releases it in Redis.
-    func drop(_ property: RedisLease.Property) -> ScriptCall {
+    func disown(_ property: RedisLease.Property) -> ScriptCall {
         owned.remove(property)
         return ScriptCall(broker.scripts.dropProperty, lease.id, property.entry)
     }
@@ -193,21 +193,29 @@ final class RedisSessionConnection: BrokerConnection {
     /// Gives the lease a property, and begins the lease if needed. Returns false if another session has the property.
     @discardableResult
     func acquire(_ property: RedisLease.Property) throws(BrokerError) -> Bool {
-        if !hasLease {
-            // Others wake the lease's owner from now on, and take silence for its end.
-            try openListener()
-            _ = try write(ScriptCall(broker.scripts.beginLease, lease.id), "registering with the broker")
-            hasLease = true
-            upkeep.next = .now
+        if !hasLease { try beginLease() }
+        guard let reply = try write(acquireCall(property), "registering with the broker") else {
+            // The session is interrupted, and sends the call when it resumes.
+            owned.insert(property)
+            return true
         }
-        let reply = try write(acquireCall(property), "registering with the broker")
-        guard reply?.integer != 0 else { return false }
+
+        let isOwnedByAnother = reply.integer == 0
+        guard !isOwnedByAnother else { return false }
         owned.insert(property)
-        if reply?.isNull == true, let link {
+        if reply.isNull, let link {
             leaseState = .missing
             try failingConnectionOnError { () throws(BrokerError) in try recoverLease(on: link) }
         }
         return true
+    }
+
+    private func beginLease() throws(BrokerError) {
+        // Others wake the lease's owner from now on, and take silence for its end.
+        try openListener()
+        _ = try write(ScriptCall(broker.scripts.beginLease, lease.id), "registering with the broker")
+        hasLease = true
+        upkeep.next = .now
     }
 
     /// Another worker has returned this one's messages, so their deliveries cannot be settled any more.
@@ -225,7 +233,7 @@ final class RedisSessionConnection: BrokerConnection {
         publisher = nil
         listener = nil
         failure = error
-        requests = []
+        singleFetches = []
 
         var unconfirmed: [ScriptCall] = []
         for step in exchange(&round, with: []) {
@@ -252,7 +260,7 @@ final class RedisSessionConnection: BrokerConnection {
 
         do throws(BrokerError) {
             // First, so that the messages of a lost reply return together with the others, in order.
-            if leaseState == .held { renewed(try link.call(renewal(), "renewing the lease")) }
+            if leaseState == .held { handleRenewal(try link.call(takeRenewalCall(), "renewing the lease")) }
             if leaseState != .held { try recoverLease(on: link) }
             try openListener()
             finishRounds()
@@ -265,19 +273,30 @@ final class RedisSessionConnection: BrokerConnection {
     func close() {
         finishRounds()
         if hasLease, let link {
-            // A renewal adds to the counters, and shows whether Redis still has the messages.
-            if !copies.isEmpty || consumers.contains(where: { $0.finishedCount > 0 }) {
-                let reply = try? link.call(renewal(), "renewing the lease")
-                if reply?.isNull == true, !copies.isEmpty {
-                    leaseState = .missing
-                    try? recoverLease(on: link)
-                }
-            }
+            renewBeforeClosing(on: link)
+            // If the release fails, the lease stays, and the next connection releases it.
             hasLease = (try? link.call(releaseCall, "returning messages")) == nil
         }
         publisher = nil
         listener = nil
         keeper = nil
+    }
+
+    /// A last renewal adds to the counters, and shows whether Redis still has the messages.
+    private func renewBeforeClosing(on link: RedisBrokerLink) {
+        guard !copies.isEmpty || consumers.contains(where: { $0.finishedCount > 0 }) else { return }
+        guard let reply = try? link.call(takeRenewalCall(), "renewing the lease") else { return }
+        if reply.isNull, !copies.isEmpty {
+            leaseState = .missing
+            try? recoverLease(on: link)
+        }
+    }
+
+    /// Stops renewing the lease, and calls the waiters, whose replies will never arrive.
+    func abandon() {
+        keeper = nil
+        for case .waiter(let done) in round { done() }
+        for done in waiters { done() }
     }
 
     // MARK: Input
