@@ -23,10 +23,15 @@ package struct MessageToken: Sendable, Hashable {
 
     /// The prefix of a name that a worker assigns to a message without a token.
     private static let assignedMark = "~"
+    /// The prefix of a name that is made from a sender's tag.
+    private static let senderTagMark = "#"
     /// Separates `copy` from the suffix that distinguishes the attempts to send it.
     private static let attemptMark: Character = "+"
     /// The longest `copy` in bytes. A message that has been moved so often that it exceeds this gets a new token.
     private static let maxCopyLength = 200
+    /// The longest parts of a received header, in bytes.
+    private static let maxReceivedNameLength = 64
+    private static let maxReceivedCopyLength = 400
 
     /// - Parameter name: The token's name, or nil for a random one.
     package init(name: String? = nil, isRepeat: Bool = false) {
@@ -39,9 +44,10 @@ package struct MessageToken: Sendable, Hashable {
     /// Parses a header's value. Returns nil if the value is missing or malformed.
     package init?(text: String?) {
         let parts = text?.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false) ?? []
-        guard parts.count == 3, (1...64).contains(parts[0].count), (1...400).contains(parts[1].count) else {
-            return nil
-        }
+        guard parts.count == 3,
+            (1...Self.maxReceivedNameLength).contains(parts[0].count),
+            (1...Self.maxReceivedCopyLength).contains(parts[1].count)
+        else { return nil }
         name = String(Substring(parts[0]))
         copy = String(Substring(parts[1]))
         isRepeat = parts[2].contains(UInt8(ascii: "r"))
@@ -68,7 +74,7 @@ package struct MessageToken: Sendable, Hashable {
 
     /// Makes a token for a message that has none, from its `BrokerDelivery.senderTag`.
     package init(senderTag: UInt64) {
-        name = "#" + String(senderTag, radix: 36)
+        name = Self.senderTagMark + String(senderTag, radix: 36)
         copy = "0"
     }
 
@@ -83,7 +89,7 @@ package struct MessageToken: Sendable, Hashable {
     /// The value for `MessageIdentity.tag`. It is 0 for an assigned name, which the message's first delivery lacked.
     package var tag: UInt64 {
         guard !name.hasPrefix(Self.assignedMark) else { return 0 }
-        if name.hasPrefix("#"), let tag = UInt64(name.dropFirst(), radix: 36) { return tag }
+        if name.hasPrefix(Self.senderTagMark), let tag = UInt64(name.dropFirst(), radix: 36) { return tag }
         var hash = FNV1a()
         hash.add(name.utf8.span)
         return hash.value
@@ -187,9 +193,10 @@ package struct MessageToken: Sendable, Hashable {
     package func claiming(from holder: MessageToken?) -> MessageToken? {
         guard let holder else { return self }
         let isSuccessor = copy == holder.copy || copy.hasPrefix(holder.copy + ".")
-        guard isSuccessor || !isRepeat && !holder.isRepeat else { return nil }
+        let isEitherRepeat = isRepeat || holder.isRepeat
+        guard isSuccessor || !isEitherRepeat else { return nil }
         var token = self
-        token.isRepeat = isRepeat || holder.isRepeat
+        token.isRepeat = isEitherRepeat
         return token
     }
 }

@@ -5,7 +5,6 @@ import Synchronization
 /// Presents an `AMQPConnection` as a `BrokerConnection`.
 final class RabbitMQConnection: BrokerConnection {
     private static let queueOperationsChannel: UInt16 = 2
-    private static let confirmChannels = (first: UInt16(4), second: UInt16(5))
     /// The ``NumberedConsumer`` number of all consumers of delay gates.
     private static let gateConsumer: UInt16 = 1
     /// The prefetch limit on a gate, which forwards to its queue whatever no consumer takes at once.
@@ -17,12 +16,7 @@ final class RabbitMQConnection: BrokerConnection {
 
     private let amqp: AMQPConnection
     private let topology: WorkerTopology
-    /// The channel for confirmed messages. The first such message opens it.
-    private var confirms: AMQPConfirmChannel?
-    /// The delivery tag of the last message on that channel.
-    private var published: UInt64 = 0
-    private var unconfirmed: Set<UInt64> = []
-
+    private let confirms: SessionConfirms
     private let shared: SharedChannel
     let fetches: RabbitMQFetches
     /// The tags of the consumers of delay gates, as the delegate knows them.
@@ -36,6 +30,7 @@ final class RabbitMQConnection: BrokerConnection {
     init(_ amqp: AMQPConnection, topology: WorkerTopology) {
         self.amqp = amqp
         self.topology = topology
+        confirms = SessionConfirms(amqp)
         shared = SharedChannel(amqp)
         fetches = RabbitMQFetches(amqp)
     }
@@ -44,6 +39,8 @@ final class RabbitMQConnection: BrokerConnection {
     var server: String { "RabbitMQ \(amqp.brokerVersion)" }
     var heartbeat: Int { amqp.heartbeat }
     var hasInput: Bool { amqp.hasInput }
+    /// Nil if the broker's version cannot be parsed.
+    private var version: RabbitMQVersion? { RabbitMQVersion(amqp.brokerVersion) }
 
     func openChannel(_ channel: UInt16) throws(BrokerError) {
         // A refused call may have closed it without an event.
@@ -76,7 +73,7 @@ final class RabbitMQConnection: BrokerConnection {
         var deliveries: [BrokerDelivery] = []
         for var delivery in batch.deliveries {
             if delivery.consumer == Self.gateConsumer { delivery.origin = .delayQueue }
-            if !fetches.isEmpty { try fetches.received(&delivery) }
+            if !fetches.isEmpty { try fetches.handleDelivery(&delivery) }
             if try shared.renumber(&delivery) { deliveries.append(delivery) }
         }
         return DeliveryBatch(bytes: batch.bytes, deliveries: deliveries)
@@ -94,34 +91,27 @@ final class RabbitMQConnection: BrokerConnection {
         case .channelClosed(SharedChannel.number, let error):
             return shared.noteClosed().map { .channelClosed(channel: $0, error) }
         case .pong(SharedChannel.number):
-            try shared.receivedPong()
+            try shared.handlePong()
             return []
         case .queueStatus(let channel, let status):
-            try fetches.received(status, channel: channel)
+            try fetches.handleStatus(status, channel: channel)
             return []
-        case .consumerEnded(let tag): return try fetches.hasEnded(tag).map { .fetchedNothing(id: $0) }
+        case .consumerEnded(let tag): return try fetches.handleEnd(of: tag).map { .fetchedNothing(id: $0) }
         case .consumerCancelled(let channel, let tag):
-            return try fetches.wasCancelled(tag) ? [] : [.consumerCancelled(channel: channel)]
+            let wasForFetch = try fetches.handleCancellation(of: tag)
+            return wasForFetch ? [] : [.consumerCancelled(channel: channel)]
         case .channelClosed(let channel, let error):
             fetches.remove(channel)
             return [.channelClosed(channel: channel, error)]
         case .blocked(let reason): return [.blocked(reason: reason)]
         case .unblocked: return [.unblocked]
         case .pong(let channel): return [.pong(channel: channel)]
-        case .confirmed(confirms?.number, let tag, let multiple): return settle(tag, multiple: multiple, error: nil)
-        case .nacked(confirms?.number, let tag, let multiple):
-            confirms?.noteNack()
-            let error = BrokerError(.nacked, attempt: "publishing", reason: "the broker rejected it")
-            return settle(tag, multiple: multiple, error: error)
+        case .confirmed(confirms.channelNumber, let tag, let multiple):
+            return confirms.handleAck(tag, multiple: multiple)
+        case .nacked(confirms.channelNumber, let tag, let multiple):
+            return confirms.handleNack(tag, multiple: multiple)
         case .confirmed, .nacked, .returned, .gotNothing: return []
         }
-    }
-
-    /// Returns a `confirmed` event for each message that an ack or a nack covers.
-    private func settle(_ tag: UInt64, multiple: Bool, error: BrokerError?) -> [BrokerEvent] {
-        let settled = unconfirmed.filter { $0 == tag || (multiple && $0 < tag) }
-        unconfirmed.subtract(settled)
-        return settled.sorted().map { .confirmed(id: $0, error) }
     }
 
     // MARK: Consuming
@@ -135,9 +125,8 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {
-        if topology.broker.mayShareChannel, RabbitMQVersion(amqp.brokerVersion)?.hasSharedPrefetch == true {
-            shared.add(channel, queue: queue, limit: count)
-        }
+        guard topology.broker.mayShareChannel, let version, version.hasSharedPrefetch else { return }
+        shared.add(channel, queue: queue, limit: count)
     }
 
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
@@ -164,13 +153,7 @@ final class RabbitMQConnection: BrokerConnection {
         }
         guard amqp.awaitsConsumers || gateTags.contains(consumerTag) else { return false }
 
-        do throws(BrokerError) {
-            if amqp.awaitsConsumers {
-                _ = try withQueues { (queues) throws(BrokerError) in try queues.status(of: gate) }
-            }
-        } catch  where !error.endsConnection {
-            return false
-        }
+        if amqp.awaitsConsumers, try !isAccessible(gate) { return false }
 
         do throws(BrokerError) {
             try amqp.limitPrefetch(Self.gatePrefetch, channel: channel)
@@ -186,6 +169,17 @@ final class RabbitMQConnection: BrokerConnection {
         return true
     }
 
+    /// Whether the broker reports the queue's status. Throws only if the connection has ended.
+    private func isAccessible(_ queue: String) throws(BrokerError) -> Bool {
+        do throws(BrokerError) {
+            _ = try withQueues { (queues) throws(BrokerError) in try queues.status(of: queue) }
+            return true
+        } catch {
+            if error.endsConnection { throw error }
+            return false
+        }
+    }
+
     /// The tag by which the broker knows one of the delegate's consumers.
     private func brokerTag(of consumer: String, isGate: Bool = false) -> String {
         let tag = cancellations[consumer].map { "\(consumer).\($0)" } ?? consumer
@@ -196,7 +190,7 @@ final class RabbitMQConnection: BrokerConnection {
         guard try !shared.cancelConsumer(consumerTag, channel: channel) else { return }
         try amqp.cancelConsumer(brokerTag(of: consumerTag), channel: channel)
         // This applies to classic queues too, because their delay gates are quorum queues.
-        if RabbitMQVersion(amqp.brokerVersion)?.allowsReusedTags == false {
+        if let version, !version.allowsReusedTags {
             cancellations[consumerTag, default: 0] += 1
         }
     }
@@ -244,19 +238,23 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError) {
-        let lifetimes = ["x-expires": subscription.expiry, "x-message-ttl": subscription.messageTTL].compactMapValues {
-            $0
-        }
+        var arguments: [String: QueueArgument] = [:]
+        arguments["x-expires"] = Self.milliseconds(subscription.expiry)
+        arguments["x-message-ttl"] = subscription.messageTTL.map(Self.milliseconds)
         _ = try amqp.declareQueue(
             subscription.name,
             durable: false,
             exclusive: true,
             autoDelete: true,
-            arguments: lifetimes.mapValues { .integer(Int32(clamping: $0.nanoseconds / 1_000_000)) },
+            arguments: arguments,
             channel: channel
         )
         for key in subscription.keys { try listen(true, to: key, in: subscription, channel: channel) }
         try amqp.consume(subscription.name, consumerTag: subscription.tag, noAck: true, channel: channel)
+    }
+
+    private static func milliseconds(_ duration: Duration) -> QueueArgument {
+        .integer(Int32(clamping: duration.nanoseconds / 1_000_000))
     }
 
     func listen(
@@ -284,18 +282,7 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func sendConfirmed(_ message: BrokerMessage) throws(BrokerError) -> UInt64 {
-        var channel = confirms ?? AMQPConfirmChannel(numbers: Self.confirmChannels)
-        if confirms == nil {
-            try channel.open(on: amqp)
-        } else if channel.needsReplacement, unconfirmed.isEmpty {
-            try channel.replace(on: amqp)
-            published = 0
-        }
-        confirms = channel
-
-        try send(message, channel: channel.number)
-        published += 1
-        unconfirmed.insert(published)
-        return published
+        try send(message, channel: try confirms.openChannel())
+        return confirms.notePublished()
     }
 }

@@ -69,7 +69,7 @@ final class RabbitMQFetches {
     // MARK: Replies
 
     /// Sets the origin of a delivery that serves a fetch.
-    func received(_ delivery: inout BrokerDelivery) throws(BrokerError) {
+    func handleDelivery(_ delivery: inout BrokerDelivery) throws(BrokerError) {
         guard let source = sources[delivery.consumer], source.channel == delivery.channel,
             let (fetch, step) = rounds[source]?.consumer.delivered()
         else { return }
@@ -77,7 +77,7 @@ final class RabbitMQFetches {
         try perform(step, for: source)
     }
 
-    func received(_ status: AMQPQueueStatus, channel: UInt16) throws(BrokerError) {
+    func handleStatus(_ status: AMQPQueueStatus, channel: UInt16) throws(BrokerError) {
         let source = Source(channel: channel, queue: status.name)
         guard let step = rounds[source]?.consumer.counted(QueueStatus(status)) else { return }
         try perform(step, for: source)
@@ -86,13 +86,13 @@ final class RabbitMQFetches {
     /// Handles a consumer that the broker has cancelled because its queue was deleted.
     ///
     /// - Returns: False if the consumer was not started for a fetch.
-    func wasCancelled(_ tag: String) throws(BrokerError) -> Bool {
+    func handleCancellation(of tag: String) throws(BrokerError) -> Bool {
         if let source = source(of: tag), let step = rounds[source]?.consumer.cancel() { try perform(step, for: source) }
         return Self.numbers.contains(NumberedConsumer.number(in: tag.utf8))
     }
 
     /// Handles the end of a consumer, and starts the next one. Returns the fetches that found their queue empty.
-    func hasEnded(_ tag: String) throws(BrokerError) -> [UInt32] {
+    func handleEnd(of tag: String) throws(BrokerError) -> [UInt32] {
         guard let source = source(of: tag), let round = end(source) else { return [] }
         let unserved = Array(round.consumer.waiting)
         let isQueueEmpty = round.consumer.isQueueEmpty

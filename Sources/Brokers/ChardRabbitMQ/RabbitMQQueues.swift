@@ -65,13 +65,7 @@ final class RabbitMQQueues: QueueAccess {
 
     func delayedCount() throws(BrokerError) -> Int {
         var count = 0
-        for queue in DelayQueue.all {
-            do {
-                count += try status(of: queue.name).messages
-            } catch {
-                if error.kind != .notFound { throw error }
-            }
-        }
+        for queue in DelayQueue.all { count += try statusIfExists(of: queue.name)?.messages ?? 0 }
         return count
     }
 
@@ -80,20 +74,20 @@ final class RabbitMQQueues: QueueAccess {
     func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
         let gate = DelayGate(target: queue.name).name
         let celeryKeys = Set([queue.routingKey, queue.name])
+        func isForQueue(_ message: DeliveryBatch) -> Bool {
+            let key = String(decoding: message.bytes[message.deliveries[0].routingKey], as: UTF8.self)
+            if key == gate { return true }
+            guard let target = NativeDelayedDelivery.target(ofKey: key) else { return false }
+            return celeryKeys.contains(target)
+        }
+
         var count = 0
         for level in DelayQueue.all.map(\.name) + NativeDelayedDelivery.queueNames {
-            do throws(BrokerError) {
-                // Only the queue's existence is checked: its count may lack the messages that the last purge requeued.
-                _ = try status(of: level)
-            } catch  where error.kind == .notFound {
-                continue
-            }
+            // Only the queue's existence is checked: its count may lack the messages that the last purge requeued.
+            guard try statusIfExists(of: level) != nil else { continue }
             defer { returnDelayed() }
             while case let taken = try take(Self.purgeBatchCount, from: level), !taken.isEmpty {
-                let matching = taken.filter { batch in
-                    let key = String(decoding: batch.bytes[batch.deliveries[0].routingKey], as: UTF8.self)
-                    return key == gate || NativeDelayedDelivery.target(ofKey: key).map(celeryKeys.contains) == true
-                }
+                let matching = taken.filter(isForQueue)
                 try acknowledge(matching.map { $0.deliveries[0].deliveryTag })
                 count += matching.count
             }
@@ -101,11 +95,20 @@ final class RabbitMQQueues: QueueAccess {
         return count
     }
 
+    private func statusIfExists(of queue: String) throws(BrokerError) -> QueueStatus? {
+        do {
+            return try status(of: queue)
+        } catch {
+            guard error.kind == .notFound else { throw error }
+            return nil
+        }
+    }
+
     /// RabbitMQ 4 marks the messages of a closed channel as redelivered, also in their later queues. RabbitMQ 3 puts
     /// rejected ones at the back, where they would be late.
     func returnDelayed() {
         guard case .busy = state else { return }
-        if RabbitMQVersion(brokerVersion)?.marksDeadLettersAsRedelivered == true {
+        if let version = RabbitMQVersion(brokerVersion), version.marksDeadLettersAsRedelivered {
             // Tag 0 means all. If this fails, the connection is lost, which returns them too.
             try? connection.nack(0, multiple: true, requeue: true, channel: channel)
         }

@@ -31,8 +31,8 @@ final class SharedChannel {
     private var limit: UInt16 = 0
     /// The per-consumer limit that the channel gives to its next consumer.
     private var consumerLimit: UInt16 = 0
-    /// The members whose pings wait for a reply on this channel.
-    private var pings: Deque<UInt16> = []
+    /// The members whose pings wait for a reply on this channel. Nil stands for a member that was removed.
+    private var pings: Deque<UInt16?> = []
 
     init(_ amqp: AMQPConnection) { self.amqp = amqp }
 
@@ -48,8 +48,8 @@ final class SharedChannel {
     /// Removes a member. Its consumers are cancelled and its deliveries requeued, as if its channel were closed.
     func remove(_ channel: UInt16) {
         guard let member = members.removeValue(forKey: channel) else { return }
-        // The member's pings keep their positions, so that later replies still match. Channel 0 is never a member.
-        pings = Deque(pings.map { $0 == channel ? 0 : $0 })
+        // The member's pings keep their positions, so that later replies still match.
+        pings = Deque(pings.map { $0 == channel ? nil : $0 })
         for tag in member.consumerTags { try? amqp.cancelConsumer(tag, channel: Self.number) }
         let sharedTags = member.unsettled.values.filter { $0.channel == Self.number }.map(\.number)
         for tag in sharedTags.sorted() {
@@ -139,7 +139,8 @@ final class SharedChannel {
         try amqp.ping(channel: Self.number)
     }
 
-    func receivedPong() throws(BrokerError) {
-        if let channel = pings.popFirst(), contains(channel) { try amqp.ping(channel: channel) }
+    func handlePong() throws(BrokerError) {
+        guard let ping = pings.popFirst(), let channel = ping, contains(channel) else { return }
+        try amqp.ping(channel: channel)
     }
 }
