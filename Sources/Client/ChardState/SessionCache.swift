@@ -33,13 +33,21 @@ package final class SessionCache: Sendable {
         init(_ slots: SessionSlots) { self.slots = Mutex(slots) }
     }
 
+    /// One of the channels on which a session's changes are announced.
+    private struct Source {
+        let reader: ChangeReader
+        let subscription: RedisSubscription
+    }
+
+    private static let timeout = Duration.seconds(1)
+
     private let state: State
     private let subscriber: RedisSubscriber
     private let shared: StateStore
 
     package init(of shared: StateStore, maxBytes: Int, maxAge: Duration) {
         let state = State(SessionSlots(maxBytes: maxBytes, maxAge: maxAge))
-        var options = RedisClientOptions(connection: .init(clientName: "chard-sessions"), timeout: .seconds(1))
+        var options = RedisClientOptions(connection: .init(clientName: "chard-sessions"), timeout: Self.timeout)
         options.onStateChange = { connection in
             guard case .down = connection else { return state.isDisconnected.store(false, ordering: .relaxed) }
             state.isDisconnected.store(true, ordering: .relaxed)
@@ -57,6 +65,8 @@ package final class SessionCache: Sendable {
         state.slots.withLock { $0.document(Array(name.utf8), in: scope, now: .now) }
     }
 
+    /// Subscribes to the session's changes if necessary, and issues a ticket for a request that follows.
+    ///
     /// - Returns: Nil if the session cannot be cached at the moment.
     package func ticket(_ name: String, in scope: Scope) async -> Ticket? {
         guard !state.isDisconnected.load(ordering: .relaxed) else { return nil }
@@ -94,15 +104,16 @@ package final class SessionCache: Sendable {
     }
 
     /// Subscribes to the session's channels. Returns nil if a subscription fails.
-    private func subscribe(to name: String) async -> [(reader: ChangeReader, subscription: RedisSubscription)]? {
+    private func subscribe(to name: String) async -> [Source]? {
         guard let key = try? StateKind.session.key(name),
-            let readers = try? await shared.readers(.session, key, isPattern: false, timeout: .seconds(1))
+            let readers = try? await shared.readers(.session, key, isPattern: false, timeout: Self.timeout)
         else { return nil }
-        var sources: [(reader: ChangeReader, subscription: RedisSubscription)] = []
+        var sources: [Source] = []
         for reader in readers {
             // The newest announcement is enough, because it has the highest version.
             do throws(RedisError) {
-                sources.append((reader, try await subscriber.subscribe(reader.prefix + key, buffering: 1)))
+                let subscription = try await subscriber.subscribe(reader.prefix + key, buffering: 1)
+                sources.append(Source(reader: reader, subscription: subscription))
             } catch {
                 // The user may have lost the permission for the former channel.
                 if !sources.isEmpty, error.serverError?.code == "NOPERM" { continue }

@@ -15,7 +15,8 @@ extension StateDocuments {
         guard !names.isEmpty else { return [] }
         // Parts reach the server in any order, so a repeated name must not be sent: it could overtake the first.
         let (firsts, repeats) = Self.separateRepeats(in: names)
-        let batch = Batch(self, names: names, version: try await serverTime(), ttl: milliseconds(ttl))
+        let version = try await serverTime()
+        let batch = Batch(self, names: names, version: version, ttl: ttl.resolved(standard: self.ttl))
         let existing = try await inParts(firsts.count) { part throws(StateError) in
             try await create(firsts[part], of: batch, from: source)
         }
@@ -45,25 +46,37 @@ extension StateDocuments {
         let names: [String]
         let version: Int
         let writer: String
-        let start: [UInt8]
+        /// A `SET` command up to its key.
+        let commandStart: [UInt8]
         let keyPrefix: [UInt8]
         let formerKeyPrefix: [UInt8]
         let keySuffix: [UInt8]
+        /// What precedes the data of a document that is neither compressed nor encrypted.
         let plainHeader: [UInt8]
-        let end: [UInt8]
+        /// The options that follow the value.
+        let commandEnd: [UInt8]
 
-        init(_ documents: StateDocuments, names: [String], version: Int, ttl: String) {
+        /// - Parameter ttl: Nil if the documents never expire.
+        init(_ documents: StateDocuments, names: [String], version: Int, ttl: Duration?) {
             self.names = names
             self.version = version
-            let options = ttl == "0" ? ["NX"] : ["NX", "PX", ttl]
-            start = RESPWriter.begun(3 + options.count, "SET")
+            let options = ttl == nil ? ["NX"] : ["NX", "PX", StateDocuments.milliseconds(ttl)]
+            commandStart = RESPWriter.begun(3 + options.count, "SET")
             writer = documents.options.newWriter()
             keyPrefix = Array((documents.options.namespace.prefix + documents.kind.frame.prefix).utf8)
             formerKeyPrefix = Array((documents.options.namespace.formerPrefix + documents.kind.frame.prefix).utf8)
             keySuffix = Array(documents.kind.frame.suffix.utf8)
             plainHeader = Array(String(version).utf8) + StateEnvelope.tail(of: [], writer: writer, compressAbove: 0)
-            end = options.flatMap(RESPWriter.encoded)
+            commandEnd = options.flatMap(RESPWriter.encoded)
         }
+    }
+
+    /// What Redis has done with the `SET` commands of one part. The numbers are indices of the batch's names.
+    private struct Outcome {
+        var created: [Int] = []
+        /// The names whose keys existed.
+        var refused: [Int] = []
+        var firstFailure: StateError?
     }
 
     /// - Returns: The indices of the names that existed already.
@@ -73,54 +86,65 @@ extension StateDocuments {
         from source: Source
     ) async throws(StateError) -> [Int] {
         let namespace = options.namespace
-        // The indices of the names that have their former key.
         var former = Set<Int>()
-        if namespace.prefix != namespace.formerPrefix {
-            let keyPrefixes = try await prefixes(of: part.map { batch.names[$0] })
-            for (index, prefix) in zip(part, keyPrefixes) where prefix != namespace.prefix { former.insert(index) }
-        }
+        if namespace.prefix != namespace.formerPrefix { former = try await indicesWithFormerKey(in: part, of: batch) }
 
         let commands = try encode(part, of: batch, former: former, from: source)
-        var isResent = false
-        var replies: [RedisValue]
-        do throws(StateError) {
-            replies = try await send(commands, count: part.count)
-        } catch  where error.isUncertain && !Task.isCancelled {
-            isResent = true
-            replies = try await send(commands, count: part.count)
+        let (replies, wasResent) = try await sendAgainIfUncertain(commands, count: part.count)
+        var outcome = try classify(replies, for: part, of: batch)
+
+        var existing: [Int] = []
+        let refusedHeaders = try await headers(of: outcome.refused.map { batch.names[$0] })
+        for (index, header) in zip(outcome.refused, refusedHeaders) {
+            // The attempt whose reply was lost may have created it.
+            let isOwn = wasResent && header?.writer == batch.writer
+            if isOwn { outcome.created.append(index) } else { existing.append(index) }
         }
 
-        var announcement = Array(String(batch.version).utf8)
-        var refused: [Int] = []
-        var failure: StateError?
-        var channelPrefix = namespace.prefix
-        func announce(_ index: Int) {
+        if !outcome.created.isEmpty {
             // Watchers of this release subscribe to both channels.
-            if former.contains(index) { channelPrefix = namespace.formerPrefix }
+            let prefix = outcome.created.contains(where: former.contains) ? namespace.formerPrefix : namespace.prefix
+            try await publish(announcement(of: outcome.created, in: batch), on: prefix + kind.bulkChannel)
+        }
+        if let failure = outcome.firstFailure { throw failure }
+        return existing
+    }
+
+    /// The indices of the names whose keys have the namespace's former prefix.
+    private func indicesWithFormerKey(in part: ArraySlice<Int>, of batch: Batch) async throws(StateError) -> Set<Int> {
+        let keyPrefixes = try await prefixes(of: part.map { batch.names[$0] })
+        var indices = Set<Int>()
+        for (index, prefix) in zip(part, keyPrefixes) where prefix != options.namespace.prefix { indices.insert(index) }
+        return indices
+    }
+
+    private func classify(
+        _ replies: [RedisValue],
+        for part: ArraySlice<Int>,
+        of batch: Batch
+    ) throws(StateError) -> Outcome {
+        var outcome = Outcome()
+        for (index, reply) in zip(part, replies) {
+            switch reply {
+            case .null:
+                outcome.refused.append(index)
+            case .error(let line):
+                guard outcome.firstFailure == nil else { continue }
+                outcome.firstFailure = .from(RedisServerError(line: line), key: try key(batch.names[index]))
+            default:
+                outcome.created.append(index)
+            }
+        }
+        return outcome
+    }
+
+    private func announcement(of created: [Int], in batch: Batch) -> [UInt8] {
+        var announcement = Array(String(batch.version).utf8)
+        for index in created {
             announcement.append(UInt8(ascii: "\n"))
             announcement.append(contentsOf: batch.names[index].utf8)
         }
-
-        for (index, reply) in zip(part, replies) {
-            switch reply {
-            case .null: refused.append(index)
-            case .error(let line):
-                if failure == nil { failure = .from(RedisServerError(line: line), key: try key(batch.names[index])) }
-            default: announce(index)
-            }
-        }
-
-        var existing: [Int] = []
-        for (index, header) in zip(refused, try await headers(refused.map { batch.names[$0] })) {
-            // The attempt whose reply was lost may have created it.
-            if isResent, header?.writer == batch.writer { announce(index) } else { existing.append(index) }
-        }
-
-        if announcement.contains(UInt8(ascii: "\n")) {
-            try await publish(announcement, on: channelPrefix + kind.bulkChannel)
-        }
-        if let failure { throw failure }
-        return existing
+        return announcement
     }
 
     /// The transaction keeps the origin directly before its announcement; see ``ChangeReader``.
@@ -129,14 +153,10 @@ extension StateDocuments {
             RedisCommand("PUBLISH", key: channel, "{\(options.origin)}"),
             RedisCommand("PUBLISH", key: channel, announcement),
         ]
-        for isLast in [false, true] {
-            do throws(RedisError) {
-                _ = try await client.transaction(commands, timeout: options.timeout)
-                return
-            } catch {
-                let failure = StateError.from(error, key: channel)
-                if isLast || !failure.isUncertain || Task.isCancelled { throw failure }
-            }
+        do throws(StateError) {
+            try await sendTransaction(commands, key: channel)
+        } catch  where error.isUncertain && !Task.isCancelled {
+            try await sendTransaction(commands, key: channel)
         }
     }
 
@@ -157,7 +177,7 @@ extension StateDocuments {
             key.removeAll(keepingCapacity: true)
             key.append(contentsOf: name.utf8)
             key.append(contentsOf: batch.keySuffix)
-            commands.append(contentsOf: batch.start)
+            commands.append(contentsOf: batch.commandStart)
             let prefix = former.contains(index) ? batch.formerKeyPrefix : batch.keyPrefix
             RESPWriter.append(prefix: prefix, key.span, into: &commands)
             if options.keys == nil, data.count <= min(options.compressAbove, options.maxDocumentBytes) {
@@ -166,14 +186,15 @@ extension StateDocuments {
                 let content = try tail(data, batch.writer, try self.key(name))
                 RESPWriter.append(prefix: Array(String(batch.version).utf8), content.span, into: &commands)
             }
-            commands.append(contentsOf: batch.end)
+            commands.append(contentsOf: batch.commandEnd)
+            // The first command is an estimate of the others, unless it is large.
             if index == part.first { commands.reserveCapacity(min(commands.count, 1_024) * (part.count + 32)) }
         }
         return commands
     }
 
     /// - Throws: `wrongData` if a key holds something other than a document.
-    private func headers(_ names: [String]) async throws(StateError) -> [StateEnvelope?] {
+    private func headers(of names: [String]) async throws(StateError) -> [StateEnvelope?] {
         guard !names.isEmpty else { return [] }
         var keys: [String] = []
         for (name, prefix) in zip(names, try await prefixes(of: names)) { keys.append(prefix + (try kind.key(name))) }
@@ -189,7 +210,8 @@ extension StateDocuments {
 
     /// In microseconds: the first version of a document, as in ``StateScripts``.
     private func serverTime() async throws(StateError) -> Int {
-        let parts = try await sendTwice(RedisCommand("TIME")).array?.compactMap { $0.text.flatMap { Int($0) } } ?? []
+        let parts =
+            try await sendAgainIfUncertain(RedisCommand("TIME")).array?.compactMap { $0.text.flatMap { Int($0) } } ?? []
         guard parts.count == 2 else { throw .wrongData(key: bulkChannel, reason: "the reply to TIME is not a time") }
         return parts[0] * 1_000_000 + parts[1]
     }
@@ -197,12 +219,32 @@ extension StateDocuments {
     private var bulkChannel: String { options.namespace.prefix + kind.bulkChannel }
 
     /// Sends the command again if its reply is lost.
-    private func sendTwice(_ command: RedisCommand) async throws(StateError) -> RedisValue {
+    private func sendAgainIfUncertain(_ command: RedisCommand) async throws(StateError) -> RedisValue {
         let pattern = options.namespace.prefix + kind.pattern
         do throws(StateError) {
             return try await send(command, key: pattern)
         } catch  where error.isUncertain && !Task.isCancelled {
             return try await send(command, key: pattern)
+        }
+    }
+
+    /// Sends the pipeline again if its replies are lost.
+    private func sendAgainIfUncertain(
+        _ commands: [UInt8],
+        count: Int
+    ) async throws(StateError) -> (replies: [RedisValue], wasResent: Bool) {
+        do throws(StateError) {
+            return (try await send(commands, count: count), false)
+        } catch  where error.isUncertain && !Task.isCancelled {
+            return (try await send(commands, count: count), true)
+        }
+    }
+
+    private func sendTransaction(_ commands: [RedisCommand], key: String) async throws(StateError) {
+        do throws(RedisError) {
+            _ = try await client.transaction(commands, timeout: options.timeout)
+        } catch {
+            throw StateError.from(error, key: key)
         }
     }
 
