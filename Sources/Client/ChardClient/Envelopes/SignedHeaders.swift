@@ -71,11 +71,16 @@ package struct SignedHeaders: Sendable {
     }
 
     private init?(_ map: CeleryMap) {
-        guard let nonce = map["nonce"]?.stringValue, let time = map["time"]?.intValue,
-            let until = map["until"]?.intValue, time >= 0, until >= time, until < Self.maxTime,
-            let exchange = map["exchange"]?.stringValue, let key = map["routing_key"]?.stringValue,
-            let content = map["content"], let headers = map["headers"]?.mapValue
+        guard let nonce = map["nonce"]?.stringValue,
+            let time = map["time"]?.intValue,
+            let until = map["until"]?.intValue,
+            let exchange = map["exchange"]?.stringValue,
+            let key = map["routing_key"]?.stringValue,
+            let content = map["content"],
+            let headers = map["headers"]?.mapValue
         else { return nil }
+        guard time >= 0, until >= time, until < Self.maxTime else { return nil }
+
         self.nonce = nonce
         self.time = time
         self.until = until
@@ -116,17 +121,18 @@ package struct SignedHeaders: Sendable {
     ///
     /// - Parameter queues: The names of the queue that the message was taken from.
     package func checkDestination(exchange: String, routingKey: String, queues: [String]) throws(UntrustedMessage) {
+        if self.exchange.isEmpty {
+            guard !queues.contains(self.routingKey) else { return }
+            throw UntrustedMessage("it was signed for the queue \(UntrustedMessage.quoted(self.routingKey))")
+        }
+
         // Celery's delayed delivery passes a message from one exchange to the next.
         let isDelayed = [exchange, self.exchange].allSatisfy { $0.hasPrefix("celery_delayed_") }
-        let matches =
-            self.exchange.isEmpty
-            ? queues.contains(self.routingKey)
-            : routingKey == self.routingKey && (exchange == self.exchange || isDelayed)
-        guard !matches else { return }
+        if routingKey == self.routingKey, exchange == self.exchange || isDelayed { return }
 
-        let destination =
-            self.exchange.isEmpty ? "the queue" : "the exchange \(UntrustedMessage.quoted(self.exchange)) and key"
-        throw UntrustedMessage("it was signed for \(destination) \(UntrustedMessage.quoted(self.routingKey))")
+        let signedExchange = UntrustedMessage.quoted(self.exchange)
+        let signedKey = UntrustedMessage.quoted(self.routingKey)
+        throw UntrustedMessage("it was signed for the exchange \(signedExchange) and key \(signedKey)")
     }
 
     private static func content(_ properties: BasicProperties, _ body: [UInt8]) -> CeleryValue {

@@ -20,6 +20,15 @@ package final class FailureTracker: Sendable {
         /// The time from that log line to the following one. It doubles with each line.
         var logInterval = FailureTracker.firstLogInterval
 
+        /// Records another report. Returns whether to log it, and then schedules the next log line.
+        mutating func noteReport(at now: MonotonicTime) -> Bool {
+            lastReport = now
+            guard now >= nextLogTime else { return false }
+            nextLogTime = now.advanced(by: logInterval)
+            logInterval = min(logInterval * 2, FailureTracker.maxLogInterval)
+            return true
+        }
+
         /// Whether the failure affects the health check.
         func isLasting(at now: MonotonicTime) -> Bool {
             if needsOperator { return true }
@@ -61,12 +70,9 @@ package final class FailureTracker: Sendable {
         let text = "\(error)"
         let line = state.withLock { failures -> String? in
             if var failure = failures[text] {
-                failure.lastReport = now
-                defer { failures[text] = failure }
-                guard now >= failure.nextLogTime else { return nil }
-
-                failure.nextLogTime = now.advanced(by: failure.logInterval)
-                failure.logInterval = min(failure.logInterval * 2, Self.maxLogInterval)
+                let isLogDue = failure.noteReport(at: now)
+                failures[text] = failure
+                guard isLogDue else { return nil }
                 let seconds = now.nanoseconds(since: failure.firstReport) / Self.nanosecondsPerSecond
                 return "\(operation()): \(failure.text); still failing after \(seconds) s"
             }

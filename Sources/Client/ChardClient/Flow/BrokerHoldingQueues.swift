@@ -7,13 +7,39 @@ import Synchronization
 /// A worker with a free slot fetches a line's next message itself. All workers of a queue consume its turn queue, whose
 /// messages are due and skip the backlog.
 package final class BrokerHoldingQueues: Sendable {
+    /// A message that was taken from a holding queue, and is not acknowledged yet.
+    private struct Taken {
+        let message: ParkedMessage
+        let tag: UInt64
+    }
+
+    /// The result of taking one batch of messages from a holding queue.
+    private struct DrainedBatch {
+        var takenCount = 0
+        var deletedCount = 0
+        /// The slots that were reserved for the deleted messages.
+        var turns: [ParkedMessage.Turn] = []
+    }
+
+    /// A holding queue that was declared this recently is not declared again before a fetch.
+    private static let freshTime = Duration.seconds(1)
+    /// After this time, every fetch declares the queue again. Until then, only some do.
+    private static let staleTime = Duration.seconds(2)
+    /// How much longer the other fetches trust the last declaration, while one repeats it.
+    private static let redeclarationGrace = Duration.milliseconds(500)
+    private static let declarationTimeout = Duration.seconds(3)
+    private static let statusTimeout = Duration.seconds(5)
+    private static let publishTimeout = Duration.seconds(15)
+    private static let batchSize = 200
+    /// A channel holds back what exceeds 32 commands for a quorum queue, and drops those acknowledgements when it closes.
+    private static let quorumBatchSize = 30
+
     private let celery: Celery
     private let moverBox = Mutex<(any BrokerClient)?>(nil)
-    /// The holding queues that are known to exist.
+    /// The holding queues that are known to exist, for publishing.
     private let declaredNames = Mutex<Set<String>>([])
-
-    /// When each holding queue was last seen to exist, for fetches.
-    private let seen = Mutex<[String: MonotonicTime]>([:])
+    /// When each holding queue was last declared, for fetches.
+    private let declarationTimes = Mutex<[String: MonotonicTime]>([:])
 
     package init(_ celery: Celery) { self.celery = celery }
 
@@ -44,10 +70,8 @@ package final class BrokerHoldingQueues: Sendable {
             try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(name, like: model) }
             declaredNames.withLock { _ = $0.insert(name) }
         }
-        let failures = await celery.publisher.failures(
-            of: messages,
-            timeout: celery.configuration.broker.publishTimeout
-        )
+        let timeout = celery.configuration.broker.publishTimeout
+        let failures = await celery.publisher.failures(of: messages, timeout: timeout)
         // The queues may have been deleted.
         declaredNames.withLock { for failure in failures { $0.remove(messages[failure.index].routingKey) } }
         return failures
@@ -57,32 +81,35 @@ package final class BrokerHoldingQueues: Sendable {
     package func prepareFetch(from name: String, like queue: QueueSettings) async throws(BrokerError) {
         let now = celery.clock.now
         guard celery.broker.capabilities.contains(.declaredQueues) else { return }
-        let isKnown = seen.withLock { seen in
-            guard let time = seen[name], now < time.advanced(by: .seconds(2)) else { return false }
-            if now < time.advanced(by: .seconds(1)) { return true }
-            // One fetch checks again. The others would wait for each other's round trips.
-            seen[name] = time.advanced(by: .milliseconds(500))
-            return false
-        }
-        guard !isKnown else { return }
+        guard claimDeclaration(of: name, at: now) else { return }
         let model = celery.consumerTimeouts.applied(to: queue)
-        try await celery.publisher.perform(timeout: .seconds(3)) { (queues) throws(BrokerError) in
+        try await celery.publisher.perform(timeout: Self.declarationTimeout) { (queues) throws(BrokerError) in
             try queues.declare(name, like: model)
         }
-        seen.withLock { $0[name] = now }
+        declarationTimes.withLock { $0[name] = now }
+    }
+
+    /// Returns whether the caller must declare the queue before its fetch.
+    private func claimDeclaration(of name: String, at now: MonotonicTime) -> Bool {
+        declarationTimes.withLock { times in
+            guard let time = times[name], now < time.advanced(by: Self.staleTime) else { return true }
+            if now < time.advanced(by: Self.freshTime) { return false }
+            // One fetch declares it again. The others would wait for each other's round trips.
+            times[name] = time.advanced(by: Self.redeclarationGrace)
+            return true
+        }
     }
 
     /// The number of messages in a holding queue, or nil if it does not exist.
     package func count(_ holdingQueue: Int, of queue: String) async throws(BrokerError) -> Int? {
-        try await celery.publisher.status(
-            of: ParkedMessage.holdingQueue(holdingQueue, of: queue),
-            timeout: .seconds(5)
-        )?.messages
+        let name = ParkedMessage.holdingQueue(holdingQueue, of: queue)
+        return try await celery.publisher.status(of: name, timeout: Self.statusTimeout)?.messages
     }
 
     /// Moves some messages back to their queue, in order, and returns how many.
     package func empty(_ holdingQueue: Int, of queue: String) async throws(BrokerError) -> Int {
-        try await step(ParkedMessage.holdingQueue(holdingQueue, of: queue), to: queue) { _ in false }.taken
+        let source = ParkedMessage.holdingQueue(holdingQueue, of: queue)
+        return try await drainBatch(from: source, to: queue).takenCount
     }
 
     /// Deletes the messages of a holding queue or a turn queue.
@@ -102,10 +129,12 @@ package final class BrokerHoldingQueues: Sendable {
                 return (try await mover.purge(source) ?? 0, [])
             }
             while true {
-                let step = try await step(source, to: queue) { line.map($0.belongs) ?? true }
-                count += step.deleted
-                turns += step.turns
-                if step.taken == 0 { break }
+                let batch = try await drainBatch(from: source, to: queue) { message in
+                    line.map(message.belongs) ?? true
+                }
+                count += batch.deletedCount
+                turns += batch.turns
+                if batch.takenCount == 0 { break }
             }
         } catch  where error.kind == .notFound {
             // A queue that does not exist has nothing to delete.
@@ -114,48 +143,61 @@ package final class BrokerHoldingQueues: Sendable {
     }
 
     /// Takes some messages, and moves those that are not deleted back to their queue.
-    private func step(
-        _ source: String,
+    private func drainBatch(
+        from source: String,
         to queue: String,
-        deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool
-    ) async throws(BrokerError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
-        // A channel holds back what exceeds 32 commands for a quorum queue, and drops those acknowledgements when it closes.
-        let perStep = celery.broker.capabilities.contains(.quorumQueues) ? 30 : 200
+        deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool = { _ in false }
+    ) async throws(BrokerError) -> DrainedBatch {
+        let size = celery.broker.capabilities.contains(.quorumQueues) ? Self.quorumBatchSize : Self.batchSize
         return try await mover.perform { (queues) throws(BrokerError) in
-            var kept = [(message: ParkedMessage, tag: UInt64)]()
-            var turns = [ParkedMessage.Turn]()
-            var tags = [UInt64]()
-            for batch in try queues.take(perStep, from: source) {
-                let message = ParkedMessage(batch)
-                let tag = batch.deliveries[0].deliveryTag
-                if !isDeleted(message) {
-                    kept.append((message, tag))
-                } else if let turn = message.turn {
-                    turns.append(turn)
-                }
-                tags.append(tag)
+            let taken = try queues.take(size, from: source).map { batch in
+                Taken(message: ParkedMessage(batch), tag: batch.deliveries[0].deliveryTag)
             }
 
-            let failures = try queues.publish(kept.map { $0.message.returned(to: queue) }, timeout: .seconds(15))
-            if let failure = failures.values.first {
-                try queues.acknowledge(kept.indices.filter { failures[$0] == nil }.map { kept[$0].tag })
-                try Self.renewNearLimit(failures.keys.sorted().map { kept[$0] }, in: source, queues)
-                throw failure
+            var result = DrainedBatch(takenCount: taken.count)
+            var kept: [Taken] = []
+            for item in taken {
+                if isDeleted(item.message) {
+                    result.deletedCount += 1
+                    if let turn = item.message.turn { result.turns.append(turn) }
+                } else {
+                    kept.append(item)
+                }
             }
-            try queues.acknowledge(tags)
-            return (tags.count, tags.count - kept.count, turns)
+
+            try Self.publishCopies(of: kept, from: source, to: queue, with: queues)
+            try queues.acknowledge(taken.map(\.tag))
+            return result
         }
+    }
+
+    /// Publishes messages to their queue. If some fail, it acknowledges the others and throws.
+    private static func publishCopies(
+        of taken: [Taken],
+        from source: String,
+        to queue: String,
+        with queues: any QueueAccess
+    ) throws(BrokerError) {
+        let failures = try queues.publish(taken.map { $0.message.returned(to: queue) }, timeout: publishTimeout)
+        guard let failure = failures.values.first else { return }
+        try queues.acknowledge(tags(of: taken, except: failures))
+        try renewNearLimit(failures.keys.sorted().map { taken[$0] }, in: source, with: queues)
+        throw failure
     }
 
     /// Replaces messages that could not be moved with copies, before their queue drops them for returning too often.
     private static func renewNearLimit(
-        _ taken: [(message: ParkedMessage, tag: UInt64)],
+        _ taken: [Taken],
         in source: String,
-        _ queues: any QueueAccess
+        with queues: any QueueAccess
     ) throws(BrokerError) {
         let due = taken.filter(\.message.isNearDeliveryLimit)
-        let failures = try queues.publish(due.map { $0.message.renewed(in: source) }, timeout: .seconds(15))
-        try queues.acknowledge(due.indices.filter { failures[$0] == nil }.map { due[$0].tag })
+        let failures = try queues.publish(due.map { $0.message.renewed(in: source) }, timeout: publishTimeout)
+        try queues.acknowledge(tags(of: due, except: failures))
+    }
+
+    private static func tags(of taken: [Taken], except failures: [Int: BrokerError]) -> [UInt64] {
+        taken.indices.filter { failures[$0] == nil }.map { taken[$0].tag }
     }
 
     /// The holding queues of a queue that may have messages, and then its turn queue.
@@ -179,7 +221,7 @@ package final class BrokerHoldingQueues: Sendable {
                 try (queues as? any QueueRestoring)?.restore(from: source, to: queue)
             }
             if let restored { return restored }
-            return try await step(source, to: queue) { _ in false }.taken
+            return try await drainBatch(from: source, to: queue).takenCount
         } catch  where error.kind == .notFound {
             return 0
         }
@@ -198,9 +240,8 @@ package final class BrokerHoldingQueues: Sendable {
             var filled: [Int] = []
             for number in 0..<HoldLimits.holdingQueues {
                 do throws(BrokerError) {
-                    if try queues.status(of: ParkedMessage.holdingQueue(number, of: queue)).messages > 0 {
-                        filled.append(number)
-                    }
+                    let status = try queues.status(of: ParkedMessage.holdingQueue(number, of: queue))
+                    if status.messages > 0 { filled.append(number) }
                 } catch  where error.kind == .notFound {
                     return (number, filled)
                 }

@@ -12,16 +12,38 @@ package final class BrokerLineIndex: LineStore {
         var queue: String
         var line: FlowLine
 
+        /// Encoded AMQP properties that say only that a message is persistent.
+        private static let persistentProperties: [UInt8] = [0x10, 0, 2]
+
+        init(queue: String, line: FlowLine) {
+            self.queue = queue
+            self.line = line
+        }
+
+        /// Returns nil if the message is malformed.
+        init?(_ batch: DeliveryBatch) {
+            let text = String(decoding: batch.bytes[batch.deliveries[0].body], as: UTF8.self)
+            let parts = text.split(separator: "\t", maxSplits: 1).map(String.init)
+            guard parts.count == 2, let line = FlowLine(parts[1]) else { return nil }
+            self.init(queue: parts[0], line: line)
+        }
+
         var message: BrokerMessage {
-            // The properties say only that it is persistent.
             let body = Array("\(queue)\t\(line.text)".utf8)
-            var message = BrokerMessage(exchange: "", routingKey: name, properties: [0x10, 0, 2], body: body)
+            var message = BrokerMessage(
+                exchange: "",
+                routingKey: name,
+                properties: Self.persistentProperties,
+                body: body
+            )
             message.cause = .task
             return message
         }
     }
 
     package static let name = "chard.lines"
+    private static let maxEntries = 10_000
+    private static let publishTimeout = Duration.seconds(10)
 
     private let celery: Celery
     /// All entries that were ever read, and how many the index had at the last reading.
@@ -48,7 +70,7 @@ package final class BrokerLineIndex: LineStore {
         // Taking a message from a quorum queue without a leader closes the connection, so it is not the publisher's.
         let client = celery.broker.silentClient(name: "chard lines")
         defer { client.stop() }
-        let entries = try await client.perform { (queues) throws(BrokerError) in try Self.read(queues) }
+        let entries = try await client.perform { (queues) throws(BrokerError) in try Self.readAndRenew(with: queues) }
         cache.withLock { cache in
             cache.entries.formUnion(entries)
             cache.count = entries.count
@@ -56,19 +78,12 @@ package final class BrokerLineIndex: LineStore {
         return true
     }
 
-    /// Replaces the messages with copies, because a quorum queue would drop those that return too often.
-    private static func read(_ queues: any QueueAccess) throws(BrokerError) -> Set<Entry> {
-        let taken = try queues.take(10_000, from: name)
-        let entries = Set(
-            taken.compactMap { batch -> Entry? in
-                let text = String(decoding: batch.bytes[batch.deliveries[0].body], as: UTF8.self)
-                let parts = text.split(separator: "\t", maxSplits: 1).map(String.init)
-                return parts.count == 2 ? FlowLine(parts[1]).map { Entry(queue: parts[0], line: $0) } : nil
-            }
-        )
-        if let failure = try queues.publish(entries.map(\.message), timeout: .seconds(10)).values.first {
-            throw failure
-        }
+    /// Reads the entries, and replaces their messages with copies, because a quorum queue would drop those that return
+    /// too often.
+    private static func readAndRenew(with queues: any QueueAccess) throws(BrokerError) -> Set<Entry> {
+        let taken = try queues.take(maxEntries, from: name)
+        let entries = Set(taken.compactMap { Entry($0) })
+        try publish(Array(entries), with: queues)
         try queues.acknowledge(taken.map { $0.deliveries[0].deliveryTag })
         return entries
     }
@@ -76,12 +91,16 @@ package final class BrokerLineIndex: LineStore {
     private func add(_ entries: [Entry]) async throws {
         try await celery.publisher.perform { (queues) throws(BrokerError) in
             try queues.declare(Self.name, like: nil)
-            if let error = try queues.publish(entries.map(\.message), timeout: .seconds(10)).values.first {
-                throw error
-            }
+            try Self.publish(entries, with: queues)
         }
     }
 
+    private static func publish(_ entries: [Entry], with queues: any QueueAccess) throws(BrokerError) {
+        let failures = try queues.publish(entries.map(\.message), timeout: publishTimeout)
+        if let failure = failures.values.first { throw failure }
+    }
+
+    /// A 40-bit digest of the line, above the numbers that Redis assigns.
     private static func holdingQueue(of line: FlowLine) -> Int {
         var hash = FNV1a()
         hash.add(line.text.utf8.span)

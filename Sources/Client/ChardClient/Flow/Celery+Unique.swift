@@ -3,6 +3,22 @@ import OrderedCollections
 
 /// Unique tasks at their producer, which saves sending a duplicate. In doubt it sends, and the worker decides.
 extension Celery {
+    /// The claim that a unique task needs.
+    private struct ClaimRequest {
+        let key: String
+        let rule: Uniqueness
+    }
+
+    /// What a producer does with a unique task.
+    private enum ClaimOutcome {
+        /// The task is sent. Either it has the claim now, or a worker must decide.
+        case send
+        /// The task is a duplicate of the one with this ID.
+        case duplicate(of: String)
+    }
+
+    /// Sends the tasks that are not duplicates.
+    ///
     /// - Returns: For each task its own id, or that of the duplicate that is already waiting or running.
     func sendUnique(
         _ drafts: [TaskMessage.Draft],
@@ -12,36 +28,47 @@ extension Celery {
         var drafts = drafts
         var ids = drafts.map(\.id)
         // The claims that this call has taken, with the ID of their task.
-        var claims: [String: String] = [:]
-        var new: [Int] = []
+        var ownClaims: [String: String] = [:]
+        var indicesToSend: [Int] = []
         var overrides: FlowOverrides?
         let store = holdStore
 
         for index in drafts.indices {
-            if let store, let (key, rule) = claim(of: drafts[index]) {
-                let draft = drafts[index]
-                var holder = claims[key]
-                if holder == nil { holder = try? await self.holder(of: key, rule, draft, queues[index], store) }
-                if let holder {
-                    if overrides == nil { overrides = (try? await store.entries()).map { FlowOverrides($0) } }
-                    // A rule that was set at run time may say that these are no duplicates.
-                    if overrides?.rules(of: draft.task, FlowRules(TaskOptions(unique: rule), nil)).unique == rule {
-                        ids[index] = holder
-                        continue
-                    }
+            let draft = drafts[index]
+            guard let store, let request = claimRequest(for: draft) else {
+                indicesToSend.append(index)
+                continue
+            }
+
+            let outcome: ClaimOutcome
+            if let holder = ownClaims[request.key] {
+                outcome = .duplicate(of: holder)
+            } else {
+                outcome = (try? await takeClaim(request, for: draft, queue: queues[index], in: store)) ?? .send
+            }
+
+            switch outcome {
+            case .send:
+                ownClaims[request.key] = draft.id
+                drafts[index].headers[Claim.header] = .string(request.key)
+                indicesToSend.append(index)
+            case .duplicate(let holder):
+                // A rule that was set at run time may say that these are no duplicates.
+                if overrides == nil { overrides = try? await FlowOverrides(store.entries()) }
+                if let overrides, overrides.keeps(request.rule, of: draft.task) {
+                    ids[index] = holder
                 } else {
-                    claims[key] = draft.id
-                    drafts[index].headers[Claim.header] = .string(key)
+                    indicesToSend.append(index)
                 }
             }
-            new.append(index)
         }
 
+        guard !indicesToSend.isEmpty else { return ids }
         do {
-            if !new.isEmpty { try await send(new.map { drafts[$0] }, new.map { queues[$0] }) }
+            try await send(indicesToSend.map { drafts[$0] }, indicesToSend.map { queues[$0] })
         } catch {
             // A claim that stays is found to be dead when its queue is empty.
-            for (key, id) in claims { try? await store?.releaseWaitingClaim(key, of: id) }
+            for (key, id) in ownClaims { try? await store?.releaseWaitingClaim(key, of: id) }
             throw error
         }
         return ids
@@ -60,45 +87,53 @@ extension Celery {
     /// Whether any task is unique, so that the producers of others make no requests.
     var hasUniqueTasks: Bool { configuration.catalogue.hasUniqueTasks || directory.hasUniqueTasks }
 
-    /// Takes the claim, or returns the id of its holder.
-    private func holder(
-        of key: String,
-        _ rule: Uniqueness,
-        _ draft: TaskMessage.Draft,
-        _ queue: String,
-        _ store: any HoldStore
-    ) async throws -> String? {
-        func until(_ time: Timestamp) -> Duration { .microseconds(max(0, time.microsecondsSince1970 - now)) }
-        let delay = draft.eta.map(until) ?? .zero
+    /// Takes the claim, unless another task holds it.
+    private func takeClaim(
+        _ request: ClaimRequest,
+        for draft: TaskMessage.Draft,
+        queue: String,
+        in store: any HoldStore
+    ) async throws -> ClaimOutcome {
+        let rule = request.rule
+        let time = claimLifetime(of: draft, under: rule)
         // A message with a countdown is in its queue too, until a worker delays it.
         var own = Claim.waiting(draft.id, in: queue)
         own.ignoresResult = draft.ignoreResult ?? directory[draft.task]?.options.ignoreResult ?? false
-        let time = min(rule.time + delay, draft.expires.map(until) ?? rule.time + delay)
 
         var expected: Claim?
-        while case .found(let found) = try await store.swapClaim(
-            key,
-            from: expected,
-            to: own,
-            lifetime: time,
-            listedFor: time
-        ) {
-            if let found, try await isHeld(found, under: rule) {
-                // Its state is not this task's, so a worker lets this one wait.
-                if found.isStopping, rule.stage == .running { return nil }
-                // Only a worker can give a caller the result of a task that stores none.
-                return found.ignoresResult && !own.ignoresResult ? nil : found.id
-            }
-            // The worker that gets this message reports that the period's result has expired.
-            if let found, found.standing(under: rule) == .heldIfStored { return nil }
-            expected = found
+        while true {
+            let swap = try await store.swapClaim(request.key, from: expected, to: own, lifetime: time, listedFor: time)
+            guard case .found(let stored) = swap else { return .send }
+            if let stored, let outcome = try await outcome(for: own, against: stored, under: rule) { return outcome }
+            expected = stored
         }
-        return nil
+    }
+
+    /// A claim lasts for the task's delay and the rule's time, or until the task expires.
+    private func claimLifetime(of draft: TaskMessage.Draft, under rule: Uniqueness) -> Duration {
+        func until(_ time: Timestamp) -> Duration { .microseconds(max(0, time.microsecondsSince1970 - now)) }
+        let lifetime = rule.time + (draft.eta.map(until) ?? .zero)
+        guard let expires = draft.expires else { return lifetime }
+        return min(lifetime, until(expires))
+    }
+
+    /// Decides about a task that has found another claim. Returns nil if it may replace that claim.
+    private func outcome(for own: Claim, against stored: Claim, under rule: Uniqueness) async throws -> ClaimOutcome? {
+        guard try await isHeld(stored, under: rule) else {
+            // The worker that gets this message reports that the period's result has expired.
+            return stored.standing(under: rule) == .heldIfStored ? .send : nil
+        }
+        // The holder's state is not this task's, so a worker lets this one wait.
+        if stored.isStopping, rule.stage == .running { return .send }
+        // Only a worker can give a caller the result of a task that stores none.
+        if stored.ignoresResult, !own.ignoresResult { return .send }
+        return .duplicate(of: stored.id)
     }
 
     /// Whether the claim's task has a final state.
     func hasEnded(_ claim: Claim) async throws -> Bool {
-        try await resultStore?.meta(of: claim.id)?.status.isReady == true
+        guard let meta = try await resultStore?.meta(of: claim.id) else { return false }
+        return meta.status.isReady
     }
 
     private func isHeld(_ claim: Claim, under rule: Uniqueness) async throws -> Bool {
@@ -109,23 +144,30 @@ extension Celery {
         case .heldIfUnfinished: return try await !hasEnded(claim)
         case .heldIfQueued:
             if try await hasEnded(claim) { return false }
-            return try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
+            guard let status = try await publisher.status(of: claim.queue) else { return false }
+            return status.messages > 0
         }
     }
 
-    /// The key and the rule of a unique task. Nil for other tasks, and for retries and steps of workflows.
-    private func claim(of draft: TaskMessage.Draft) -> (key: String, rule: Uniqueness)? {
+    /// Returns nil if the task is not unique, or is a retry or a step of a workflow.
+    private func claimRequest(for draft: TaskMessage.Draft) -> ClaimRequest? {
         let task = directory[draft.task]
         let settings = configuration.catalogue.settings(forTask: draft.task)?.flow
-        guard let rule = FlowRules(task?.options ?? TaskOptions(), settings).unique, draft.retries == 0,
-            draft.headers[FlowArguments.stepHeader] == nil,
-            case .values(let args, let kwargs) = draft.arguments
-        else { return nil }
+        guard let rule = FlowRules(task?.options ?? TaskOptions(), settings).unique else { return nil }
+        guard draft.retries == 0, draft.headers[FlowArguments.stepHeader] == nil else { return nil }
+        guard case .values(let args, let kwargs) = draft.arguments else { return nil }
+
         var arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task?.parameterNames ?? [])
             .adding(defaults: task?.defaults ?? [:])
         arguments.readHeaders(configuration.catalogue) { draft.headers[$0] }
-        return rule.claimKey(draft.task, arguments).map {
-            (configuration.encryption.keys?.hiding(claim: $0) ?? $0, rule)
-        }
+        guard let key = rule.claimKey(draft.task, arguments) else { return nil }
+        return ClaimRequest(key: configuration.encryption.keys?.hiding(claim: key) ?? key, rule: rule)
+    }
+}
+
+extension FlowOverrides {
+    /// Whether the runtime rules leave a task's uniqueness as it is.
+    fileprivate func keeps(_ rule: Uniqueness, of task: String) -> Bool {
+        rules(of: task, FlowRules(TaskOptions(unique: rule), nil)).unique == rule
     }
 }

@@ -17,6 +17,8 @@ package struct Claim: Sendable, Hashable {
 
     /// Has the key of the claim that a producer took for the message.
     package static let header = "x-chard-claim"
+    /// How long the record of a released claim stays.
+    fileprivate static let releasedLifetime = HoldLimits.lease * 3
 
     package var id: String
     /// Identifies the delivery while it is running; otherwise any text.
@@ -53,6 +55,8 @@ package struct Claim: Sendable, Hashable {
 
     private var isAlive: Bool { state == .running && idle < HoldLimits.lease }
     private var isDelayed: Bool { delay > .zero && idle < delay + HoldLimits.lease }
+
+    private func isWithinPeriod(of rule: Uniqueness) -> Bool { rule.stage == .period && age < rule.time }
 
     // MARK: At a worker
 
@@ -96,16 +100,17 @@ package struct Claim: Sendable, Hashable {
         case .legacy: return isSameID ? .take : .followIfUnfinished
         case .waiting: return isDelayed && !isSameID ? .followIfUnfinished : .take
         case .running:
-            guard isAlive, rule.stage == .running || covers(candidate, rule) else { return .take }
-            return isSameID || isStopping && rule.stage == .running ? .wait : .follow
-        case .succeeded: return covers(candidate, rule) ? .copy(succeeded: true) : .take
+            guard isAlive, rule.stage == .running || covers(candidate, under: rule) else { return .take }
+            let awaitsStop = isStopping && rule.stage == .running
+            return isSameID || awaitsStop ? .wait : .follow
+        case .succeeded: return covers(candidate, under: rule) ? .copy(succeeded: true) : .take
         case .failed:
-            return rule.stage == .period && age < rule.time && !isSameID ? .copy(succeeded: false) : .take
+            return isWithinPeriod(of: rule) && !isSameID ? .copy(succeeded: false) : .take
         }
     }
 
     /// Whether the message was already there during the time in which the holder's run stands for its duplicates.
-    private func covers(_ candidate: Candidate, _ rule: Uniqueness) -> Bool {
+    private func covers(_ candidate: Candidate, under rule: Uniqueness) -> Bool {
         switch rule.stage {
         case .waiting: candidate.waited > age
         case .running: candidate.waited > idle
@@ -131,7 +136,6 @@ package struct Claim: Sendable, Hashable {
     private static let publishingTime = Duration.milliseconds(250)
 
     func standing(under rule: Uniqueness) -> Standing {
-        let isWithinPeriod = rule.stage == .period && age < rule.time
         switch state {
         case .released:
             return .free
@@ -140,9 +144,9 @@ package struct Claim: Sendable, Hashable {
         case .waiting:
             return isDelayed || idle < Self.publishingTime ? .heldIfUnfinished : .heldIfQueued
         case .running:
-            return isAlive && (rule.stage == .running || isWithinPeriod) ? .held : .free
+            return isAlive && (rule.stage == .running || isWithinPeriod(of: rule)) ? .held : .free
         case .succeeded, .failed:
-            return isWithinPeriod ? .heldIfStored : .free
+            return isWithinPeriod(of: rule) ? .heldIfStored : .free
         }
     }
 }
@@ -153,16 +157,18 @@ extension HoldStore {
     /// - Parameter hasEnded: Whether the task is over. An earlier attempt may then still have the claim, and would leave it waiting.
     package func releaseWaitingClaim(_ key: String, of id: String, hasEnded: Bool = false) async throws {
         var expected = Claim.waiting(id, in: "")
-        while case .found(let claim?) = try await release(key, expected), claim.id == id,
-            claim.state == .legacy || claim.state == .waiting || hasEnded && claim.state == .running
-        {
+        while case .found(let claim?) = try await release(key, expected) {
+            let isWaiting = claim.state == .waiting || claim.state == .legacy
+            let isLeftOver = hasEnded && claim.state == .running
+            guard claim.id == id, isWaiting || isLeftOver else { return }
             expected = claim
         }
     }
 
+    /// Marks a claim as released, unless it has changed.
     @discardableResult
     package func release(_ key: String, _ claim: Claim) async throws -> ClaimSwap {
         let released = Claim(id: claim.id, token: claim.token, state: .released)
-        return try await swapClaim(key, from: claim, to: released, lifetime: HoldLimits.lease * 3, listedFor: .zero)
+        return try await swapClaim(key, from: claim, to: released, lifetime: Claim.releasedLifetime, listedFor: .zero)
     }
 }

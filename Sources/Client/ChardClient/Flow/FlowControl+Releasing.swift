@@ -15,37 +15,52 @@ extension FlowControl {
         public var age: Duration
 
         fileprivate var stored: Claim
+
+        /// - Parameter storedKey: The task's name and the arguments, separated by a tab.
+        fileprivate init(_ claim: Claim, storedKey: String) {
+            task = String(storedKey.prefix { $0 != "\t" })
+            key = String(storedKey.dropFirst(task.count + 1))
+            id = claim.id
+            state = claim.state.rawValue
+            queue = claim.queue
+            age = claim.age
+            stored = claim
+        }
+
+        fileprivate var storedKey: String { "\(task)\t\(key)" }
     }
 
-    private static let page = 200
+    private static let claimsPerPage = 200
+    /// The time that a task which a worker had prefetched gets to start, after its queue was purged.
+    private static let startTimeAfterPurge = HoldLimits.lease * 6
 
     /// - Parameter limit: The most claims to return.
     public func claims(limit: Int = 500) async throws -> [UniqueClaim] {
         var all = [UniqueClaim]()
         var offset = 0
         while all.count < limit {
-            let keys = try await store.claimKeys(from: offset, count: Self.page)
+            let keys = try await store.claimKeys(from: offset, count: Self.claimsPerPage)
             for key in keys {
-                guard let claim = try await store.claim(key), claim.state != .released else { continue }
-                // A Celery worker finishes a task without releasing its claim, which then blocks nothing.
-                if claim.state == .waiting, (try? await celery.hasEnded(claim)) == true { continue }
-                let task = String(key.prefix { $0 != "\t" })
-                all.append(
-                    UniqueClaim(
-                        task: task,
-                        key: String(key.dropFirst(task.count + 1)),
-                        id: claim.id,
-                        state: claim.state.rawValue,
-                        queue: claim.queue,
-                        age: claim.age,
-                        stored: claim
-                    )
-                )
+                guard let claim = try await store.claim(key), await blocksDuplicates(claim) else { continue }
+                all.append(UniqueClaim(claim, storedKey: key))
             }
-            guard keys.count == Self.page else { break }
+            guard keys.count == Self.claimsPerPage else { break }
             offset += keys.count
         }
         return Array(all.prefix(limit))
+    }
+
+    private func blocksDuplicates(_ claim: Claim) async -> Bool {
+        switch claim.state {
+        case .released:
+            return false
+        case .waiting:
+            // A Celery worker finishes a task without releasing its claim. If the result cannot be read, the claim counts.
+            let hasEnded = (try? await celery.hasEnded(claim)) ?? false
+            return !hasEnded
+        case .running, .succeeded, .failed, .legacy:
+            return true
+        }
     }
 
     /// Lets the next duplicate run. The task that held the claim is not stopped.
@@ -53,22 +68,28 @@ extension FlowControl {
     /// - Returns: False if the claim has changed since it was listed.
     @discardableResult
     public func release(_ claim: UniqueClaim) async throws -> Bool {
-        try await store.release("\(claim.task)\t\(claim.key)", claim.stored) == .swapped
+        try await store.release(claim.storedKey, claim.stored) == .swapped
     }
 
     /// Ends the pauses that a task has set by `Throttled`, and those that hold its parked messages. Returns their number.
     package func resumeThrottles(of task: String) async throws -> Int {
-        var scopes = Set(try await lines(limit: .max) { $0.keyed?.task == task }.compactMap(\.pause?.scope))
-        for scope in try await store.pausedScopes(by: task)
-        where try await store.throttling(of: scope) ?? .zero > .zero {
-            scopes.insert(scope)
-        }
+        let scopes = try await pausedScopes(of: task)
         for scope in scopes { try await store.pauseThrottle(scope, for: nil) }
         // Any change of an entry makes the workers ask again.
         if !scopes.isEmpty { try await store.setEntry(TaskID.make(), named: "throttles") }
         // An ordered task may wait both for its key and for its own delay.
         let delays = scopes.count { $0.name.hasPrefix(KeyedLine.delay(ofTask: "").name) }
         return max(delays, scopes.count - delays)
+    }
+
+    /// The scopes whose pauses hold the task's parked messages, and those that it has paused and that are still paused.
+    private func pausedScopes(of task: String) async throws -> Set<KeyedLine.Scope> {
+        let parked = try await lines(limit: .max) { $0.keyed?.task == task }
+        var scopes = Set(parked.compactMap(\.pause?.scope))
+        for scope in try await store.pausedScopes(by: task) {
+            if let remaining = try await store.throttling(of: scope), remaining > .zero { scopes.insert(scope) }
+        }
+        return scopes
     }
 
     /// Deletes the parked tasks of a queue, and releases the claims of the tasks that were waiting in it. Call it after
@@ -78,16 +99,16 @@ extension FlowControl {
     public func purgeParked(of queue: String) async throws -> Int { try await celery.deleteParked(of: queue) }
 
     /// Releases what the purged tasks of a queue have held.
-    fileprivate func release(_ turns: [ParkedMessage.Turn], of queue: String, includingDelayed: Bool) async throws {
+    fileprivate func releasePurged(turns: [ParkedMessage.Turn], of queue: String, includingDelayed: Bool) async throws {
         for turn in turns { try await store.free(turn.token, turn.line, of: queue) }
         for claim in try await claims(limit: .max) where claim.queue == queue && claim.stored.state == .waiting {
             // A message in a delay queue is still there.
-            guard includingDelayed || claim.stored.idle >= claim.stored.delay, try await release(claim) else {
-                continue
-            }
-            // Its duplicates get no result. The delay leaves time to start for a task that a worker had prefetched.
+            let wasPurged = includingDelayed || claim.stored.idle >= claim.stored.delay
+            guard wasPurged, try await release(claim) else { continue }
+
+            // Its duplicates get no result, unless a worker had prefetched it.
             let original = FollowedTask(task: claim.task, id: claim.id)
-            try await store.watchOriginal(original, in: queue, after: HoldLimits.lease * 6, isSilent: true)
+            try await store.watchOriginal(original, in: queue, after: Self.startTimeAfterPurge, isSilent: true)
         }
     }
 
@@ -125,7 +146,10 @@ extension Celery {
             turns += discarded.turns
         }
         do {
-            try await (try? FlowControl(self))?.release(turns, of: queue, includingDelayed: includingDelayed)
+            // Without Redis there is no flow control, and nothing to release.
+            if let control = try? FlowControl(self) {
+                try await control.releasePurged(turns: turns, of: queue, includingDelayed: includingDelayed)
+            }
             if includingDelayed { try await ScheduledTaskStore(self)?.removeAll(of: queue) }
         } catch {
             // A purge must work during an outage of Redis. Slots expire, and these claims block no worker.

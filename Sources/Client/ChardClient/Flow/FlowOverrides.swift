@@ -50,14 +50,17 @@ package struct FlowOverrides: Sendable {
 
     /// The pauses and rules in one line, for the log.
     package var summary: String {
-        let paused = pauses.map(\.subject)
-        let set = rules.map(\.pattern.text)
-        func list(_ title: String, _ names: [String]) -> [String] {
-            let more = names.count > 5 ? " and \(names.count - 5) more" : ""
-            return names.isEmpty ? [] : ["\(title): \(names.prefix(5).joined(separator: ", "))\(more)"]
-        }
         guard !isEmpty else { return "no pauses or runtime rules are in effect" }
-        return (list("paused", paused) + list("runtime rules set for", set)).joined(separator: "; ")
+        var parts: [String] = []
+        if !pauses.isEmpty { parts.append("paused: \(Self.abbreviated(pauses.map(\.subject)))") }
+        if !rules.isEmpty { parts.append("runtime rules set for: \(Self.abbreviated(rules.map(\.pattern.text)))") }
+        return parts.joined(separator: "; ")
+    }
+
+    private static func abbreviated(_ names: [String]) -> String {
+        let maxCount = 5
+        let listed = names.prefix(maxCount).joined(separator: ", ")
+        return names.count > maxCount ? "\(listed) and \(names.count - maxCount) more" : listed
     }
 
     package var isEmpty: Bool { pauses.isEmpty && rules.isEmpty }
@@ -85,10 +88,10 @@ package struct FlowOverrides: Sendable {
         for (index, pause) in pauses.enumerated() where !pause.isOfWholeQueue && !pause.isOver(at: now) {
             if let only = pause.queue, only != queue { continue }
             if let pattern = patterns[index], !pattern.matches(task) { continue }
-            let given = pause.arguments.isEmpty ? nil : arguments()
-            if pause.arguments.allSatisfy({ name, value in given?.has(name, value: value) == true }) {
-                return pause
-            }
+            if pause.arguments.isEmpty { return pause }
+
+            let given = arguments()
+            if pause.arguments.allSatisfy({ name, value in given.has(name, value: value) }) { return pause }
         }
         return nil
     }

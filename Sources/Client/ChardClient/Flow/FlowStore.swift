@@ -4,6 +4,17 @@ import ChardRedis
 
 /// Slots, holding queues and claims in Redis, under `chard-flow-`.
 struct FlowStore: HoldStore {
+    /// The replies of the script that takes a slot, unless other messages go first.
+    private enum SlotReply: Int {
+        case taken = 1
+        case full = 0
+        case unknownQueue = -1
+        case dataLost = -2
+    }
+
+    /// How long no slot is granted after Redis has lost its data, while running tasks register theirs again.
+    private static let recoveryTime = Duration.seconds(4)
+
     let client: RedisClient
     let prefix: String
     /// Pauses and runtime rules.
@@ -16,18 +27,18 @@ struct FlowStore: HoldStore {
         live = LiveEntries(client: client, prefix: prefix)
     }
 
-    private func slots(_ line: FlowLine) -> String { "\(prefix)slots:\(line.text)" }
-    private func holdingQueues(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
-    private func free(_ queue: String) -> String { "\(prefix)free:\(queue)" }
-    private func holdingQueueCount(_ queue: String) -> String { "\(prefix)made:\(queue)" }
-    private func arrivals(_ queue: String) -> String { "\(prefix)came:\(queue)" }
+    private func slotsKey(_ line: FlowLine) -> String { "\(prefix)slots:\(line.text)" }
+    private func linesKey(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
+    private func freeQueuesKey(_ queue: String) -> String { "\(prefix)free:\(queue)" }
+    private func queueCountKey(_ queue: String) -> String { "\(prefix)made:\(queue)" }
+    private func arrivalsKey(_ queue: String) -> String { "\(prefix)came:\(queue)" }
     private var queuesKey: String { "\(prefix)parking" }
-    private var quiet: String { "\(prefix)quiet" }
-    private func waiter(_ line: FlowLine) -> String { "\(prefix)waiter:\(line.text)" }
+    private var recoveryKey: String { "\(prefix)quiet" }
+    private func waiterKey(_ line: FlowLine) -> String { "\(prefix)waiter:\(line.text)" }
 
     /// The keys that `holding_queue_keys.lua` describes.
     private func lineKeys(_ queue: String) -> [any RedisArgument] {
-        [holdingQueues(queue), free(queue), arrivals(queue), "\(prefix)sharers:\(queue)"]
+        [linesKey(queue), freeQueuesKey(queue), arrivalsKey(queue), "\(prefix)sharers:\(queue)"]
     }
 
     func entries() async throws -> [String: String] { try await live.texts() }
@@ -43,30 +54,30 @@ struct FlowStore: HoldStore {
         let queue = request.queue
         let reply = try await client.evaluate(
             FlowScripts.takeSlot,
-            keys: [slots(line), holdingQueues(queue), holdingQueueCount(queue), quiet, waiter(line)],
+            keys: [slotsKey(line), linesKey(queue), queueCountKey(queue), recoveryKey, waiterKey(line)],
             arguments: [
                 line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.contender ?? queue,
                 request.isFirst ? 1 : 0,
             ]
         )
         if let holdingQueue = reply.array?.first?.text.flatMap(Int.init) { return .behind(holdingQueue) }
-        switch reply.integer {
-        case 1: return .taken
-        case -1: return .unknown
-        case -2: return .recovering
-        default: return .full
+        switch reply.integer.flatMap(SlotReply.init) ?? .full {
+        case .taken: return .taken
+        case .full: return .full
+        case .unknownQueue: return .unknown
+        case .dataLost: return .recovering
         }
     }
 
     /// Renews a slot, even if Redis has lost it.
     func keep(_ token: String, _ line: FlowLine) async throws {
         let arguments: [any RedisArgument] = [token, HoldLimits.lease.milliseconds]
-        _ = try await client.evaluate(FlowScripts.renewSlot, keys: [slots(line)], arguments: arguments)
+        _ = try await client.evaluate(FlowScripts.renewSlot, keys: [slotsKey(line)], arguments: arguments)
     }
 
     func free(_ token: String, _ line: FlowLine, of queue: String) async throws -> Int? {
         let replies = try await client.pipeline([
-            RedisCommand("ZREM", key: slots(line), token), RedisCommand("HGET", key: holdingQueues(queue), line.text),
+            RedisCommand("ZREM", key: slotsKey(line), token), RedisCommand("HGET", key: linesKey(queue), line.text),
         ])
         if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
         return replies.last?.text.flatMap(Int.init)
@@ -74,7 +85,7 @@ struct FlowStore: HoldStore {
 
     /// How many slots of a line are taken.
     func taken(_ line: FlowLine) async throws -> Int {
-        try await client.send(RedisCommand("ZCARD", key: slots(line))).integer ?? 0
+        try await client.send(RedisCommand("ZCARD", key: slotsKey(line))).integer ?? 0
     }
 
     // MARK: Holding queues
@@ -82,7 +93,7 @@ struct FlowStore: HoldStore {
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
             FlowScripts.assignHoldingQueue,
-            keys: lineKeys(queue) + [holdingQueueCount(queue), queuesKey],
+            keys: lineKeys(queue) + [queueCountKey(queue), queuesKey],
             arguments: [line.text, line.maxHoldingQueues, queue, line.isPerKey ? 1 : 0]
         )
         guard let holdingQueue = reply.text.flatMap(Int.init) else {
@@ -100,14 +111,14 @@ struct FlowStore: HoldStore {
 
     func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) async throws -> Bool {
         let arguments: [any RedisArgument] = [line.text, holdingQueue]
-        return try await client.evaluate(FlowScripts.closeLine, keys: lineKeys(queue), arguments: arguments).integer
-            == 1
+        let reply = try await client.evaluate(FlowScripts.closeLine, keys: lineKeys(queue), arguments: arguments)
+        return reply.integer == 1
     }
 
     func closedHoldingQueues(of queue: String) async throws -> [Int]? {
         let reply = try await client.evaluate(
             FlowScripts.listFreeHoldingQueues,
-            keys: [free(queue), "\(prefix)checked:\(queue)"]
+            keys: [freeQueuesKey(queue), "\(prefix)checked:\(queue)"]
         )
         return reply.array?.compactMap { $0.text.flatMap(Int.init) }
     }
@@ -119,7 +130,7 @@ struct FlowStore: HoldStore {
     /// The number of holding queues of each queue; nil if it is not registered.
     func holdingQueueCounts(of queues: [String]) async throws -> [Int?] {
         guard !queues.isEmpty else { return [] }
-        let reply = try await client.send(RedisCommand("MGET", keys: queues.map(holdingQueueCount)))
+        let reply = try await client.send(RedisCommand("MGET", keys: queues.map(queueCountKey)))
         return (reply.array ?? []).map { $0.text.flatMap(Int.init) }
     }
 
@@ -128,9 +139,11 @@ struct FlowStore: HoldStore {
     /// - Parameter hasLostData: Whether Redis has lost its data, so that slots may be in use without a record.
     func open(_ queue: String, holdingQueues count: Int, filled: [Int], hasLostData: Bool) async throws {
         var commands: [RedisCommand] = []
-        if hasLostData { commands.append(RedisCommand("SET", key: quiet, "1", "PX", 4000)) }
-        commands += filled.map { RedisCommand("HSETNX", key: holdingQueues(queue), FlowLine.stray($0).text, $0) }
-        commands.append(RedisCommand("SET", key: holdingQueueCount(queue), count, "NX"))
+        if hasLostData {
+            commands.append(RedisCommand("SET", key: recoveryKey, "1", "PX", Self.recoveryTime.milliseconds))
+        }
+        commands += filled.map { RedisCommand("HSETNX", key: linesKey(queue), FlowLine.stray($0).text, $0) }
+        commands.append(RedisCommand("SET", key: queueCountKey(queue), count, "NX"))
         if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
     }
 
@@ -142,8 +155,8 @@ struct FlowStore: HoldStore {
         from cursor: inout Int,
         count: Int
     ) async throws -> [(line: FlowLine, holdingQueue: Int)] {
-        let reply =
-            try await client.send(RedisCommand("HSCAN", key: holdingQueues(queue), cursor, "COUNT", count)).array ?? []
+        let scan = RedisCommand("HSCAN", key: linesKey(queue), cursor, "COUNT", count)
+        let reply = try await client.send(scan).array ?? []
         cursor = reply.first?.text.flatMap(Int.init) ?? 0
         guard let pairs = reply.last else { return [] }
         return pairs.pairs.compactMap { text, holdingQueue in
@@ -156,14 +169,15 @@ struct FlowStore: HoldStore {
 
     func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool {
         let arguments: [any RedisArgument] = [owner, max(1, time.milliseconds)]
-        return try await client.evaluate(FlowScripts.takeLock, keys: [lock(name)], arguments: arguments).text == owner
+        let holder = try await client.evaluate(FlowScripts.takeLock, keys: [lockKey(name)], arguments: arguments)
+        return holder.text == owner
     }
 
     func unlock(_ name: String, of owner: String) async throws {
-        _ = try await client.evaluate(.releaseLock, keys: [lock(name)], arguments: [owner])
+        _ = try await client.evaluate(.releaseLock, keys: [lockKey(name)], arguments: [owner])
     }
 
-    private func lock(_ name: String) -> String { "\(prefix)claim:\(name)" }
+    private func lockKey(_ name: String) -> String { "\(prefix)claim:\(name)" }
 }
 
 extension Celery {

@@ -32,9 +32,9 @@ package struct KeyScope: Sendable {
         guard !values.isEmpty else { return "" }
         let parts = values.map { name, value in
             // As in the gateway, the tenants 7 and "7" are the same.
-            let text = FlowArguments.text(value)
+            let text = KeyText.loose(value)
             let isPlain = text.unicodeScalars.allSatisfy { $0.isASCII && !#" ,="[]\"#.unicodeScalars.contains($0) }
-            return "\(name)=\(isPlain ? text : FlowArguments.json(.string(text)))"
+            return "\(name)=\(isPlain ? text : KeyText.json(.string(text)))"
         }
         return "[\(parts.joined(separator: ","))] "
     }

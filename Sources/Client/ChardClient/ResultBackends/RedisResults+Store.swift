@@ -47,26 +47,16 @@ extension RedisResults: ResultStore {
     }
 
     package func count(_ part: ChordPart, token: String) async throws -> ChordCount {
-        let reply = try await call(
-            chords.countPart(
-                of: part.group,
-                task: part.task,
-                index: part.index,
-                part: commands.protect(part.json),
-                token: token,
-                isFirst: part.isFirst,
-                size: part.size
-            )
+        let counting = chords.countPart(
+            of: part.group,
+            task: part.task,
+            index: part.index,
+            part: commands.protect(part.json),
+            token: token,
+            isFirst: part.isFirst,
+            size: part.size
         )
-        let numbers = (reply.array ?? []).map { $0.integer ?? $0.text.flatMap(Int.init) }
-        guard numbers.count == 4, let count = numbers[0], let added = numbers[1] else { return .incomplete }
-        let size = numbers[2]
-        let hasClaim = numbers[3] == 1
-
-        if count == -1 { return .done }
-        if hasClaim { return .ours }
-        if let size, count >= size + added { return .others }
-        return .incomplete
+        return ChordCount(reply: try await call(counting))
     }
 
     package func chordParts(_ group: String) async throws -> [[UInt8]?] {
@@ -87,5 +77,31 @@ extension RedisResults: ResultStore {
 
     func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
         try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
+    }
+}
+
+extension ChordCount {
+    /// The script's count of the parts of a chord that has already finished.
+    private static let finishedMark = -1
+
+    /// Reads the number of finished parts, the number of added parts, the chord's size and whether the caller has the claim.
+    fileprivate init(reply: RedisValue) {
+        let numbers = (reply.array ?? []).map { $0.integer ?? $0.text.flatMap(Int.init) }
+        guard numbers.count == 4, let count = numbers[0], let added = numbers[1] else {
+            self = .incomplete
+            return
+        }
+        let size = numbers[2]
+        let hasClaim = numbers[3] == 1
+
+        if count == Self.finishedMark {
+            self = .done
+        } else if hasClaim {
+            self = .ours
+        } else if let size, count >= size + added {
+            self = .others
+        } else {
+            self = .incomplete
+        }
     }
 }

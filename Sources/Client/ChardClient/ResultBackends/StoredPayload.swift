@@ -65,19 +65,22 @@ extension RedisClient {
     func storeAsText(_ key: String) async throws {
         let stored = try await send(RedisCommand("GET", key: key))
         guard let bytes = stored.bytes, StoredPayload.isCompressed(bytes) else { return }
-        let text = (try? StoredPayload.decompressed(bytes, maxBytes: 500 << 20)) ?? []
+        let text = (try? StoredPayload.decompressed(bytes, maxBytes: Self.maxTextBytes)) ?? []
         _ = try await evaluate(Self.replaceScript, keys: [key], arguments: [Digest.hex(Digest.sha1(bytes)), text])
     }
 
+    /// Just below the largest value that Redis stores.
+    private static let maxTextBytes = 500 << 20
     private static let replaceScript = LuaLibrary.client.script(PackageResources.result_replace_lua)
 }
 
 extension RedisResults {
     /// Stores those states as text that the scripts among `commands` could not read.
     package func storeAsText(before commands: [UInt8]) async {
-        for command in RESPReader.commands(in: commands) where command.count > 3 {
-            // EVALSHA, script, number of keys, key
-            try? await client.storeAsText(String(decoding: command[3], as: UTF8.self))
+        // The first key follows `EVALSHA`, the script and the number of keys.
+        let keyIndex = 3
+        for command in RESPReader.commands(in: commands) where command.count > keyIndex {
+            try? await client.storeAsText(String(decoding: command[keyIndex], as: UTF8.self))
         }
     }
 }

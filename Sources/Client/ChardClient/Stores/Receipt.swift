@@ -1,8 +1,8 @@
-/// The record that a message has finished, and that the broker may not have its acknowledgement yet.
+/// The outcome of trying to take a message's receipt, with ``ResultStore/takeReceipt(of:olderThan:)``.
 ///
-/// A worker writes it with the result, and removes it when the broker has handled the acknowledgement. A receipt that
-/// stays shows that the message will be delivered again. Without one, a result under the same ID may be that of an
-/// earlier message.
+/// A receipt records that a message has finished, and that the broker may not have its acknowledgement yet. A worker
+/// writes it with the result, and removes it when the broker has handled the acknowledgement. A receipt that stays shows
+/// that the message will be delivered again. Without one, a result under the same ID may be that of an earlier message.
 package enum Receipt: Sendable, Hashable {
     /// The message has no receipt.
     case missing
@@ -10,9 +10,14 @@ package enum Receipt: Sendable, Hashable {
     case recent
     /// The receipt existed, and this call has removed it.
     case taken
+}
 
+/// The times that all stores of receipts share.
+extension Receipt {
     /// How long a live worker may take to remove a receipt.
     package static let confirmationTime = Duration.seconds(2)
-    /// How long a receipt is stored, in seconds. A message that is redelivered later runs again.
+    /// How long a receipt is stored, in whole seconds as Redis's `EXPIRE` takes them.
+    ///
+    /// A message that is redelivered later runs again.
     package static let lifetime = 3600
 }

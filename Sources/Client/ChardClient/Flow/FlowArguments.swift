@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardIO
 import OrderedCollections
 
 /// The arguments of a message, for the keys of flow control.
@@ -58,9 +57,8 @@ package struct FlowArguments: Sendable {
         let parts = name.split(separator: ".").map(String.init)
         guard parts.count > 1, var value = argument(parts[0]) else { return nil }
         for part in parts.dropFirst() {
-            guard let inner = Int(part).flatMap({ value.arrayValue?[safe: $0] }) ?? value.mapValue?[part] else {
-                return nil
-            }
+            let element = Int(part).flatMap { value.arrayValue?[safe: $0] }
+            guard let inner = element ?? value.mapValue?[part] else { return nil }
             value = inner
         }
         return value
@@ -77,45 +75,48 @@ package struct FlowArguments: Sendable {
     ///
     /// It has the owner only if `names` asks for it, because a limit protects something that all tenants share.
     package func key(_ names: [String]) -> String {
-        names.map { Self.key($0, Self.text(stated($0) ?? self[$0] ?? .null)) }.joined(separator: ",")
+        names.map { Self.key($0, keyText(of: $0)) }.joined(separator: ",")
     }
 
     /// Like `key`, but no value has a comma, so that the values can be read without the names.
     package func sharedKey(_ names: [String]) -> String {
-        names.map { "\($0)=\(Self.withoutCommas(Self.text(stated($0) ?? self[$0] ?? .null)))" }.joined(separator: ",")
+        names.map { "\($0)=\(Self.withoutCommas(keyText(of: $0)))" }.joined(separator: ",")
     }
 
     /// A value as `sharedKey` has it.
     package static func withoutCommas(_ value: String) -> String {
-        value.utf8.contains(UInt8(ascii: ",")) ? hashed(value) : short(value)
+        value.utf8.contains(UInt8(ascii: ",")) ? KeyText.hashed(value) : KeyText.shortened(value)
     }
+
+    /// The value of a name in a key. An owner's header that the sender has set wins over an argument.
+    private func keyText(of name: String) -> String { KeyText.loose(stated(name) ?? self[name] ?? .null) }
 
     /// The value of an owner's header, unless the task has inherited it.
     private func stated(_ header: String) -> CeleryValue? { inherited.contains(header) ? .none : owner[header] }
 
-    static func key(_ name: String, _ value: String) -> String { "\(name)=\(short(value))" }
+    static func key(_ name: String, _ value: String) -> String { "\(name)=\(KeyText.shortened(value))" }
 
     /// Whether an argument has the value that an operator has typed, in JSON's or in Python's spelling.
     func has(_ name: String, value: String) -> Bool {
         guard let argument = self[name] else { return value == "null" }
         return [argument, stated(name)].contains { candidate in
             guard let candidate else { return false }
-            if Self.text(candidate) == Self.short(value) || candidate.isSpelled(value) { return true }
+            if KeyText.loose(candidate) == KeyText.shortened(value) || candidate.isSpelled(value) { return true }
             // Earlier releases matched a typed value only by its JSON.
-            return candidate.hasTypedValue && Self.json(candidate) == value
+            return candidate.hasTypedValue && KeyText.json(candidate) == value
         }
     }
 
     /// A key for duplicates, which is equal only for equal JSON values. Nil if an argument is missing.
     private func exactKey(_ names: [String]) -> String? {
-        let parts = names.compactMap { name in self[name].map { "\(name)=\(Self.exact($0))" } }
+        let parts = names.compactMap { name in self[name].map { "\(name)=\(KeyText.exact($0))" } }
         return parts.count == names.count ? parts.joined(separator: ",") : nil
     }
 
     /// The key of duplicates: the task, its owner and the named arguments. Nil if an argument is missing.
     ///
     /// - Parameter names: Nil for all arguments.
-    fileprivate func duplicateKey(_ task: String, _ names: [String]?) -> String? {
+    fileprivate func duplicateKey(of task: String, names: [String]?) -> String? {
         guard let names else { return "\(task)\t\(duplicates.prefix)\(recipient.prefix)\(all)" }
         return exactKey(names).map { "\(task)\t\(duplicates.prefix)\($0)" }
     }
@@ -145,64 +146,10 @@ package struct FlowArguments: Sendable {
                 rest.append(value)
             }
         }
-        let sorted = named.sorted { $0.key < $1.key }.map { "\(Self.exact(.string($0.key)))=\(Self.exact($0.value))" }
-        return Self.short((rest.map(Self.exact) + sorted).joined(separator: ","))
-    }
-
-    private static let maxPlainBytes = 100
-
-    /// A value as a part of a key. A long value is replaced by its hash.
-    static func text(_ value: CeleryValue) -> String {
-        let value = value.meaning
-        switch value {
-        case .string(let text), .decimal(let text): return short(text)
-        case .bytes(let bytes): return short(String(validating: bytes, as: UTF8.self) ?? json(value))
-        case .double(let number): return Int(exactly: number).map { String($0) } ?? json(value)
-        default: return short(json(value))
+        let sorted = named.sorted { $0.key < $1.key }.map { name, value in
+            "\(KeyText.exact(.string(name)))=\(KeyText.exact(value))"
         }
-    }
-
-    /// A string has quotes only if it could be mistaken for something else, so that most keys of format 2 stay valid.
-    private static func exact(_ value: CeleryValue) -> String {
-        guard let text = value.stringValue, !text.isEmpty, !text.utf8.contains(where: #",="[{#"#.utf8.contains),
-            (try? JSONParser.parse(Array(text.utf8))) == nil
-        else { return short(json(value)) }
-        return short(text)
-    }
-
-    static func json(_ value: CeleryValue) -> String {
-        String(decoding: JSONWriter.bytes(canonical(value)), as: UTF8.self)
-    }
-
-    private static func canonical(_ value: CeleryValue) -> CeleryValue {
-        switch value {
-        case .array(let items): .array(items.map(canonical))
-        case .map(let map):
-            .map(CeleryMap(uniqueKeysWithValues: map.sorted { $0.key < $1.key }.map { ($0, canonical($1)) }))
-        default: value
-        }
-    }
-
-    private static func short(_ text: String) -> String {
-        let isPlain = text.utf8.count <= maxPlainBytes && !text.unicodeScalars.contains { $0.value < 32 }
-        return isPlain ? text : hashed(text)
-    }
-
-    private static func hashed(_ text: String) -> String {
-        "#" + Digest.hex(Digest.sha256(Array(text.utf8))).prefix(32)
-    }
-}
-
-extension TaskBody {
-    /// Whether other tasks wait for its result. Errbacks do not count. Celery gives the last task of a chain an empty list.
-    package var continuesWorkflow: Bool {
-        guard hasEmbed, let embed = try? embed else { return false }
-        if !embed.callbacks.isEmpty || !embed.chain.isEmpty || embed.chord != nil { return true }
-        switch self {
-        case .values(_, _, let map): return map?["chain"]?.arrayValue != nil
-        case .json(let bytes, _, _, let range):
-            return range.flatMap { try? JSONParser.parse(bytes, range: $0) }?["chain"]?.arrayValue != nil
-        }
+        return KeyText.shortened((rest.map(KeyText.exact) + sorted).joined(separator: ","))
     }
 }
 
@@ -213,18 +160,18 @@ extension Array {
 extension Uniqueness {
     /// Nil if an argument of the key is missing.
     package func claimKey(_ task: String, _ arguments: FlowArguments) -> String? {
-        arguments.byMeaning.duplicateKey(task, key.isEmpty ? nil : key)
+        arguments.byMeaning.duplicateKey(of: task, names: key.isEmpty ? nil : key)
     }
 
     /// The key in format 3, which has typed values as they were sent. Nil if there are none.
     package func formerClaimKey(_ task: String, _ arguments: FlowArguments) -> String? {
-        arguments.hasTypedValue ? arguments.duplicateKey(task, key.isEmpty ? nil : key) : nil
+        arguments.hasTypedValue ? arguments.duplicateKey(of: task, names: key.isEmpty ? nil : key) : nil
     }
 }
 
 extension Debounce {
     /// Nil if an argument of the key is missing.
     package func burstKey(_ task: String, _ arguments: FlowArguments) -> String? {
-        arguments.byMeaning.duplicateKey(task, key)
+        arguments.byMeaning.duplicateKey(of: task, names: key)
     }
 }
