@@ -106,7 +106,7 @@ package final class Engine: Sendable {
         tag: UInt64,
         lane queueIndex: Int
     ) -> Task<Void, Never> {
-        let entry = entry(message, redelivered, tag, queueIndex)
+        let entry = makeEntry(for: message, redelivered: redelivered, tag: tag, lane: queueIndex)
         let task = RunnerTask(isSuspended: true)
         core.pool.runners.resumed(lane: queueIndex)
         let handle = Task { [core] in await core.intake.handle(entry, lane: queueIndex, in: task, before: { nil }) }
@@ -114,11 +114,11 @@ package final class Engine: Sendable {
         return handle
     }
 
-    private func entry(
-        _ message: BrokerMessage,
-        _ redelivered: Bool,
-        _ tag: UInt64,
-        _ index: Int
+    private func makeEntry(
+        for message: BrokerMessage,
+        redelivered: Bool,
+        tag: UInt64,
+        lane index: Int
     ) -> PriorityDispatch.Entry {
         let lane = core.pool.lanes[index]
         let batch = DeliveryBatch.single(message, redelivered: redelivered, channel: lane.channel, tag: tag)

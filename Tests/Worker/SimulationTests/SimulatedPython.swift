@@ -102,7 +102,8 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             "declarations": "", "is_json": false, "exchange": "", "routing_key": .string(queue),
             "mandatory": true,
         ]
-        let message = try PythonPublisher.Message(CallFields(call), [publication.properties, publication.body])
+        let attachments = [publication.properties, publication.body]
+        let message = try PythonPublisher.Message(CallFields(call), attachments: attachments)
         _ = try await PythonPublisher(resources).publish(message, of: run)
     }
 

@@ -32,6 +32,7 @@ package final class ConsumerDriver {
 
     package func isOpen(_ queueIndex: Int) -> Bool { machines[queueIndex]?.isOpen == true }
     package func hasConsumer(_ queueIndex: Int) -> Bool { machines[queueIndex]?.hasConsumer == true }
+    private func isServed(_ lane: Lane) -> Bool { machines[lane.index]?.isServed ?? false }
 
     // MARK: Requests
 
@@ -79,7 +80,7 @@ package final class ConsumerDriver {
     /// What a queue's consumer should be now.
     package func goal(of lane: Lane) -> ConsumerGoal {
         // A queue that was added just now may have been paused before.
-        if machines[lane.index]?.isServed != true, lane.isConsumed.load(ordering: .relaxed) {
+        if !isServed(lane), lane.isConsumed.load(ordering: .relaxed) {
             flow.followPause(of: lane)
         }
         var facts = pool.facts(of: lane)
@@ -90,10 +91,10 @@ package final class ConsumerDriver {
     /// Brings a queue to a new goal while the worker runs. A queue that cannot be added is logged, and is no longer
     /// consumed.
     package func adjust(_ lane: Lane, to goal: ConsumerGoal, on connection: any BrokerConnection) throws(BrokerError) {
-        let wasServed = machines[lane.index]?.isServed == true
+        let wasServed = isServed(lane)
         let isAdded = goal.isServed && !wasServed
         do throws(BrokerError) {
-            let count = try handle(.wanted(goal), lane, connection)
+            let count = try handle(.wanted(goal), of: lane, on: connection)
             if isAdded { context.logger.info("Started consuming from \(lane.queue.name)") }
             if wasServed, !goal.isServed {
                 context.logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
@@ -106,7 +107,7 @@ package final class ConsumerDriver {
 
     /// Brings a queue to its goal on a new connection or channel.
     package func serve(_ lane: Lane, on connection: any BrokerConnection) throws(BrokerError) {
-        try handle(.wanted(goal(of: lane)), lane, connection)
+        try handle(.wanted(goal(of: lane)), of: lane, on: connection)
     }
 
     package func serveAll(on connection: any BrokerConnection) throws(BrokerError) {
@@ -172,14 +173,14 @@ package final class ConsumerDriver {
     @discardableResult
     private func handle(
         _ event: ConsumerMachine.Event,
-        _ lane: Lane,
-        _ connection: any BrokerConnection
+        of lane: Lane,
+        on connection: any BrokerConnection
     ) throws(BrokerError) -> Int {
         let previousMachine = machines[lane.index]
         var requeued = 0
         for action in machines[lane.index, default: ConsumerMachine()].handle(event) {
             do throws(BrokerError) {
-                requeued += try perform(action, lane, connection)
+                requeued += try perform(action, of: lane, on: connection)
             } catch {
                 if action == .declareQueue {
                     // The declaration is the first action, and does not use the queue's channel, so nothing has
@@ -197,8 +198,8 @@ package final class ConsumerDriver {
     /// Performs one action of a queue's machine. Returns how many messages were requeued.
     private func perform(
         _ action: ConsumerMachine.Action,
-        _ lane: Lane,
-        _ connection: any BrokerConnection
+        of lane: Lane,
+        on connection: any BrokerConnection
     ) throws(BrokerError) -> Int {
         let channel = ConsumerChannel(lane: lane, connection: connection, context: context)
         switch action {
@@ -210,19 +211,19 @@ package final class ConsumerDriver {
             guard pool.sharesPrefetch(lane) else { break }
             try connection.sharePrefetch(pool.sharedPrefetch, of: lane.queue.name, channel: lane.channel)
         case .consume(let prefetch, let waits): try channel.consume(.queue, prefetch: prefetch, waits: waits)
-        case .declareTurnQueue: try handle(.declaredTurnQueue(try channel.declareTurnQueue()), lane, connection)
+        case .declareTurnQueue: try handle(.declaredTurnQueue(try channel.declareTurnQueue()), of: lane, on: connection)
         case .consumeTurns(let prefetch, let waits):
             do throws(BrokerError) {
                 try channel.consume(.turns, prefetch: prefetch, waits: waits)
             } catch  where error.kind == .denied {
                 // The denial has closed the queue's channel. The next connection does without the turn queue.
-                try handle(.turnQueueDenied, lane, connection)
+                try handle(.turnQueueDenied, of: lane, on: connection)
                 throw BrokerError(kind: .unavailable, attempt: error.attempt, reason: error.reason)
             }
         case .consumeDelays(let waits):
             let exists = try channel.consumeDelays(waits: waits)
             lane.hasDelays.store(exists, ordering: .relaxed)
-            try handle(.consumedDelays(exists), lane, connection)
+            try handle(.consumedDelays(exists), of: lane, on: connection)
         case .cancel(let source, let waits): try channel.cancel(source, waits: waits)
         case .requeuePrefetched: return try requeueWaiting(lane: lane.index, on: connection)
         case .announce: flow.didOpen(lane)

@@ -5,12 +5,15 @@ import Synchronization
 
 /// Runs a ``YieldPolicy`` for each queue that may yield: reports the queue's load to it, and carries out its actions.
 package final class PrefetchWatch: WorkerComponent {
+    private static let probeTimeout = Duration.seconds(2)
+
     package let context: WorkerContext
     private let pool: WorkerPool
     private let broker: ConsumerHandle
     private let intake: Intake
     /// The policy of each queue, by the queue's index.
     private let policies = Mutex<[Int: YieldPolicy]>([:])
+    /// The earliest time of the next check, in nanoseconds of the monotonic clock.
     private let nextCheck = Atomic<Int64>(.min)
     private let isAnyYielding = Atomic(false)
 
@@ -39,8 +42,8 @@ package final class PrefetchWatch: WorkerComponent {
         var next = MonotonicTime.distantFuture
         var isYieldingNow = false
         for lane in pool.consumed where lane.mayYield {
-            let (request, deadline) = handle(.looked, lane, now)
-            if let request { clock.spawn { await self.run(request, lane) } }
+            let (request, deadline) = handle(.tick, in: lane, at: now)
+            if let request { clock.spawn { await self.run(request, in: lane) } }
             next = min(next, deadline)
             isYieldingNow = isYieldingNow || lane.isYielding.load(ordering: .relaxed)
         }
@@ -56,8 +59,8 @@ package final class PrefetchWatch: WorkerComponent {
     /// the broker and its next deadline.
     private func handle(
         _ event: YieldPolicy.Event,
-        _ lane: Lane,
-        _ now: MonotonicTime
+        in lane: Lane,
+        at now: MonotonicTime
     ) -> (request: YieldPolicy.Request?, deadline: MonotonicTime) {
         let load = load(of: lane)
         return policies.withLock { policies in
@@ -98,23 +101,23 @@ package final class PrefetchWatch: WorkerComponent {
     // MARK: Requests
 
     /// Performs a request, and those that the policy makes in response.
-    private func run(_ first: YieldPolicy.Request, _ lane: Lane) async {
+    private func run(_ first: YieldPolicy.Request, in lane: Lane) async {
         var next: YieldPolicy.Request? = first
         while let request = next {
             let event: YieldPolicy.Event
             do throws(BrokerError) {
-                event = try await perform(request, lane)
+                event = try await perform(request, in: lane)
             } catch {
                 logger.debug("checking whether other workers can take the tasks of \(lane.queue.name): \(error)")
                 event = .failed(isDenied: error.kind == .denied)
             }
-            next = handle(event, lane, clock.now).request
+            next = handle(event, in: lane, at: clock.now).request
         }
         nextCheck.store(.min, ordering: .relaxed)
         broker.waker.wake()
     }
 
-    private func perform(_ request: YieldPolicy.Request, _ lane: Lane) async throws(BrokerError) -> YieldPolicy.Event {
+    private func perform(_ request: YieldPolicy.Request, in lane: Lane) async throws(BrokerError) -> YieldPolicy.Event {
         let check = CeleryConsumerCheck(context: context)
         switch request {
         case .count:
@@ -124,6 +127,7 @@ package final class PrefetchWatch: WorkerComponent {
             guard celery.broker.capabilities.contains(.celeryConsumers) else {
                 return .checkedForCelery(isFound: false)
             }
+            // Without a turn queue the consumers cannot be told apart, so one of them may be Celery's.
             return .checkedForCelery(isFound: try await check.isAmong(consumers, of: lane) ?? true)
         case .giveAway:
             await broker.waitForRequests()
@@ -161,6 +165,6 @@ package final class PrefetchWatch: WorkerComponent {
             properties: [0, 0],
             body: []
         )
-        try await celery.publisher.publish([probe], timeout: .seconds(2))
+        try await celery.publisher.publish([probe], timeout: Self.probeTimeout)
     }
 }

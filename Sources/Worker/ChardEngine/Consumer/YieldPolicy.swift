@@ -39,7 +39,7 @@ struct YieldPolicy {
 
     enum Event {
         /// The load may have changed, or ``deadline`` has come.
-        case looked
+        case tick
         case counted(messages: Int, consumers: Int)
         case queueMissing
         case checkedForCelery(isFound: Bool)
@@ -93,7 +93,7 @@ struct YieldPolicy {
     /// This many starts without a stall, besides two for each running task, end a narrow window.
     private static let quickStarts = 8
 
-    /// The latest time at which the policy needs the event `looked`. Send that event also after the last request has
+    /// The latest time at which the policy needs the event `tick`. Send that event also after the last request has
     /// ended.
     private(set) var deadline = MonotonicTime.distantFuture
     private(set) var isYielding = false
@@ -126,37 +126,37 @@ struct YieldPolicy {
     /// Applies an event, and returns the actions that the caller must carry out in order.
     mutating func handle(_ event: Event, _ load: Load, now: MonotonicTime) -> [Action] {
         switch (event, phase) {
-        case (.looked, _): return checkLoad(load, now)
+        case (.tick, _): return checkLoad(load, at: now)
         case (.counted(let messages, let consumers), .counting(let isStalled)):
             nextCount = now.advanced(by: Self.quietPause)
             // A backlog gives a new consumer its share anyway.
-            if let part = ownPart(among: consumers, load), messages == 0 {
-                return ask(.checkForCelery(consumers: consumers), .offeringRateLimited(keeping: part))
+            if let part = updateConsumers(consumers, load: load), messages == 0 {
+                return ask(.checkForCelery(consumers: consumers), entering: .offeringRateLimited(keeping: part))
             }
             guard isStalled else { return finish() }
-            return decide(messages: messages, consumers: consumers, load, now)
+            return decide(messages: messages, consumers: consumers, load: load, at: now)
         case (.checkedForCelery(isFound: true), .offeringSlots(let messages, let consumers)):
-            return stay(messages: messages, consumers: consumers, load, now)
+            return stay(messages: messages, consumers: consumers, load: load, at: now)
         case (.checkedForCelery(isFound: false), .offeringSlots(let messages, _)):
             guard load.freeSlots == 0 else { return finish() }
             // The pause is short. It is for messages that were on their way, and for two workers that have yielded to
             // each other.
             let pause = Self.interval * 2
-            guard messages == 0 else { return yield() + finish(now, after: pause) }
-            return yield() + ask(.giveAway, .givingAway(pause: pause))
+            guard messages == 0 else { return yield() + finish(at: now, pausing: pause) }
+            return yield() + ask(.giveAway, entering: .givingAway(pause: pause))
         case (.checkedForCelery(isFound: false), .offeringRateLimited(let part)):
             // The consumer yields first, because with a wide window it would get most of the messages back.
-            return yield() + ask(.shareRateLimited(keeping: part), .sharing)
+            return yield() + ask(.shareRateLimited(keeping: part), entering: .sharing)
         case (.moved(let count), .givingAway(let pause)):
             widensAt = max(widensAt, load.starts) + count
-            return finish(now, after: pause)
+            return finish(at: now, pausing: pause)
         case (.queueMissing, _):
             nextCount = now.advanced(by: Self.quietPause)
-            return finish(now, after: Self.quietPause)
+            return finish(at: now, pausing: Self.quietPause)
         case (.failed(let isDenied), _):
             let pause = isDenied ? Self.denialPause : Self.failurePause
             nextCount = now.advanced(by: pause)
-            return resume() + finish(now, after: pause)
+            return resume() + finish(at: now, pausing: pause)
         default: return finish()
         }
     }
@@ -164,7 +164,7 @@ struct YieldPolicy {
     // MARK: Checking the load
 
     /// Adjusts the window to the load, and counts the queue if that is due.
-    private mutating func checkLoad(_ load: Load, _ now: MonotonicTime) -> [Action] {
+    private mutating func checkLoad(_ load: Load, at now: MonotonicTime) -> [Action] {
         deadline = .distantFuture
         if load.rateLimited <= 1 { knownConsumers = nil }
         let hasProgressed = exchange(&progress, with: load.progress) != load.progress
@@ -172,24 +172,29 @@ struct YieldPolicy {
             busySince = .distantFuture
             lastCheck = nil
         }
-        var actions = load.freeSlots > 0 ? checkFree(load, now) : checkBusy(load, now, hasProgressed: hasProgressed)
+        var actions: [Action]
+        if load.freeSlots > 0 {
+            actions = checkFree(load, at: now)
+        } else {
+            actions = checkBusy(load, at: now, hasProgressed: hasProgressed)
+        }
         guard case .idle = phase else { return actions }
 
-        let check = timeOfCheck(load, now)
+        let check = timeOfCheck(load, at: now)
         let count = load.rateLimited > 1 ? nextCount : .distantFuture
         if now >= check {
             if now < busySince.advanced(by: Self.stall) { nextSlowYield = now.advanced(by: Self.slowPause) }
             lastCheck = now
         }
         if now >= min(check, count) {
-            actions += ask(.count, .counting(isStalled: now >= check))
+            actions += ask(.count, entering: .counting(isStalled: now >= check))
         } else {
             deadline = min(deadline, check, count)
         }
         return actions
     }
 
-    private mutating func checkBusy(_ load: Load, _ now: MonotonicTime, hasProgressed: Bool) -> [Action] {
+    private mutating func checkBusy(_ load: Load, at now: MonotonicTime, hasProgressed: Bool) -> [Action] {
         let actions = hasProgressed ? resume() : []
         busySince = min(busySince, now)
         idleSince = nil
@@ -198,16 +203,15 @@ struct YieldPolicy {
         return actions
     }
 
-    private mutating func checkFree(_ load: Load, _ now: MonotonicTime) -> [Action] {
+    private mutating func checkFree(_ load: Load, at now: MonotonicTime) -> [Action] {
         if isYielding {
             startsAtStall = load.starts
             return fillFreeSlots(load)
         }
         let actions = widenIfQuick(load)
         // The window may be full of messages that are running or wait for their rate limit, while slots are free.
-        guard narrowWindow > 0, load.running + load.rateLimited >= narrowWindow, load.waiting == 0,
-            load.starts != startsAtSubscription, !load.isFullOfRateLimited
-        else {
+        let isWindowFull = narrowWindow > 0 && load.running + load.rateLimited >= narrowWindow && load.waiting == 0
+        guard isWindowFull, load.starts != startsAtSubscription, !load.isFullOfRateLimited else {
             idleSince = nil
             return actions
         }
@@ -226,47 +230,51 @@ struct YieldPolicy {
     }
 
     /// When a consumer without a free slot counts its queue, to see whether another worker is idle.
-    private func timeOfCheck(_ load: Load, _ now: MonotonicTime) -> MonotonicTime {
+    private func timeOfCheck(_ load: Load, at now: MonotonicTime) -> MonotonicTime {
         guard load.freeSlots == 0, !load.isHeldUp, load.running > 0 || load.waiting > 0 || isYielding else {
             return .distantFuture
         }
-        let isSlow = now >= nextSlowYield && load.oldest.map { now >= $0.advanced(by: Self.slowWait) } == true
+        let slowSince = load.oldest?.advanced(by: Self.slowWait) ?? .distantFuture
+        let isSlow = now >= nextSlowYield && now >= slowSince
         let time = max(nextCheck, isSlow ? now : busySince.advanced(by: Self.stall))
         if load.waiting > 0 || isYielding || (hasRoom(load) && lastCheck == nil) { return time }
 
         // A consumer without room may still get due messages, so it is checked after each long stall.
-        let last = lastCheck.flatMap { $0 >= busySince.advanced(by: Self.longStall) ? $0 : nil } ?? busySince
-        return max(time, last.advanced(by: Self.longStall))
+        let firstLongStall = busySince.advanced(by: Self.longStall)
+        guard let lastCheck, lastCheck >= firstLongStall else { return max(time, firstLongStall) }
+        return max(time, lastCheck.advanced(by: Self.longStall))
     }
 
     // MARK: Yielding
 
     /// Decides from the count of a stalled consumer's queue whether to yield.
-    private mutating func decide(messages: Int, consumers: Int, _ load: Load, _ now: MonotonicTime) -> [Action] {
+    private mutating func decide(messages: Int, consumers: Int, load: Load, at now: MonotonicTime) -> [Action] {
         if isYielding {
             // A queue must keep a consumer, or it may expire, and monitors raise an alarm.
-            guard consumers > 0 else { return resume() + finish(now, after: Self.quietPause) }
-            guard messages == 0, load.waiting > 0 else { return finish(now, after: Self.quietPause) }
-            return ask(.giveAway, .givingAway(pause: Self.quietPause))
+            guard consumers > 0 else { return resume() + finish(at: now, pausing: Self.quietPause) }
+            guard messages == 0, load.waiting > 0 else { return finish(at: now, pausing: Self.quietPause) }
+            return ask(.giveAway, entering: .givingAway(pause: Self.quietPause))
         }
 
         let isStalledForLong = busySince <= now.advanced(by: .zero - Self.longStall)
         // Each return after a yield brings one more message, so a worker that is over its prefetch keeps its consumer.
         let leavesDueTasks = isStalledForLong && (load.prefetch == 0 || load.waiting <= load.prefetch)
         guard consumers > 1, messages == 0 || leavesDueTasks else {
-            return stay(messages: messages, consumers: consumers, load, now)
+            return stay(messages: messages, consumers: consumers, load: load, at: now)
         }
-        return ask(.checkForCelery(consumers: consumers), .offeringSlots(messages: messages, consumers: consumers))
+        let next = Phase.offeringSlots(messages: messages, consumers: consumers)
+        return ask(.checkForCelery(consumers: consumers), entering: next)
     }
 
     /// Keeps the consumer, and widens its window if the queue has a backlog.
-    private mutating func stay(messages: Int, consumers: Int, _ load: Load, _ now: MonotonicTime) -> [Action] {
+    private mutating func stay(messages: Int, consumers: Int, load: Load, at now: MonotonicTime) -> [Action] {
         let hasBacklog = load.prefetch > 0 && messages > load.prefetch * consumers
-        return finish(now, after: Self.quietPause) + (hasBacklog ? widen(load) : [])
+        return finish(at: now, pausing: Self.quietPause) + (hasBacklog ? widen(load) : [])
     }
 
-    /// The fraction of its rate-limited tasks that this worker keeps. Nil unless the queue has gained consumers.
-    private mutating func ownPart(among others: Int, _ load: Load) -> Double? {
+    /// Records the number of the queue's consumers. If it has grown, returns the fraction of its rate-limited tasks
+    /// that this worker keeps.
+    private mutating func updateConsumers(_ others: Int, load: Load) -> Double? {
         guard load.rateLimited > 1 else { return nil }
         // This worker counts even while it yields.
         let consumers = max(1, others + (isYielding ? 1 : 0))
@@ -282,7 +290,7 @@ struct YieldPolicy {
     /// Ends a yield, with a window of one message.
     private mutating func resume() -> [Action] { isYielding ? subscribe(window: 1) : [] }
 
-    private mutating func ask(_ request: Request, _ next: Phase) -> [Action] {
+    private mutating func ask(_ request: Request, entering next: Phase) -> [Action] {
         phase = next
         return [.ask(request)]
     }
@@ -293,7 +301,7 @@ struct YieldPolicy {
     }
 
     /// Ends the current request, and delays the next check for a stall.
-    private mutating func finish(_ now: MonotonicTime, after pause: Duration) -> [Action] {
+    private mutating func finish(at now: MonotonicTime, pausing pause: Duration) -> [Action] {
         nextCheck = now.advanced(by: pause)
         return finish()
     }
@@ -315,9 +323,8 @@ struct YieldPolicy {
     private mutating func widen(_ load: Load) -> [Action] {
         // `widensAt` does not include the messages that are being moved yet.
         if case .givingAway = phase { return [] }
-        guard narrowWindow > 0, !isYielding, load.starts >= widensAt, load.waiting <= narrowWindow,
-            !load.isFullOfRateLimited
-        else { return [] }
+        guard narrowWindow > 0, !isYielding, load.starts >= widensAt else { return [] }
+        guard load.waiting <= narrowWindow, !load.isFullOfRateLimited else { return [] }
         return subscribe(window: 0)
     }
 

@@ -8,6 +8,13 @@ import Logging
 package struct DelayedTaskListing: EngineComponent {
     package typealias Entry = ScheduledTaskStore.Entry
 
+    /// The result of asking the broker which queues this worker lists for a ticket.
+    private enum QueueClaim {
+        case granted([Lane])
+        /// The broker cannot list delayed messages.
+        case unsupported
+    }
+
     private static let timeout = Duration.seconds(5)
 
     package let resources: EngineResources
@@ -21,7 +28,9 @@ package struct DelayedTaskListing: EngineComponent {
         // The ticket is hashed, because a client chooses it and it becomes a part of a key.
         let ticket = MessageToken.name(from: ticket)
         do {
-            if celery.broker.capabilities.contains(.exactDelays) { return try await entriesInBroker(lanes, ticket) }
+            if celery.broker.capabilities.contains(.exactDelays) {
+                return try await listInBroker(lanes, ticket: ticket)
+            }
             return try await ScheduledTaskStore(celery)?.entries(of: lanes.map(\.queue.name), ticket: ticket)
         } catch {
             logger.warning("listing delayed tasks: \(error); the reply has only those that this worker has delayed")
@@ -29,37 +38,41 @@ package struct DelayedTaskListing: EngineComponent {
         }
     }
 
-    private func entriesInBroker(_ lanes: [Lane], _ ticket: String) async throws -> [Entry]? {
-        let claimed = try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) in
-            guard let listing = queues as? any DelayListing else { return [Lane]?.none }
+    private func listInBroker(_ lanes: [Lane], ticket: String) async throws -> [Entry]? {
+        guard case .granted(let claimed) = try await claim(lanes, ticket: ticket) else { return nil }
+        var all: [Entry] = []
+        for lane in claimed { all += try await readPages(of: lane) }
+        return all
+    }
+
+    /// Claims the queues that no other worker has claimed for this ticket.
+    private func claim(_ lanes: [Lane], ticket: String) async throws -> QueueClaim {
+        try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) -> QueueClaim in
+            guard let listing = queues as? any DelayListing else { return .unsupported }
             var claimed: [Lane] = []
             for lane in lanes where try listing.claimDelayed(of: lane.queue.name, ticket: ticket) {
                 claimed.append(lane)
             }
-            return claimed
+            return .granted(claimed)
         }
-        guard let claimed else { return nil }
-        var all: [Entry] = []
-        for lane in claimed { all += try await entriesInBroker(of: lane) }
-        return all
     }
 
     /// Reads a queue's delayed tasks in pages, so that large messages block neither Redis nor this worker's retries.
-    private func entriesInBroker(of lane: Lane) async throws -> [Entry] {
+    private func readPages(of lane: Lane) async throws -> [Entry] {
         var listed: [Entry] = []
         var next: String? = ""
         while let cursor = next, listed.count < ScheduledTaskStore.limit {
             let page = try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) in
                 try (queues as? any DelayListing)?.delayed(of: lane.queue.name, after: cursor)
             }
-            if let page { listed += entries(in: page.batch, of: lane) }
+            if let page { listed += scheduledTasks(in: page.batch, of: lane) }
             next = page?.cursor
         }
         return Array(listed.prefix(ScheduledTaskStore.limit))
     }
 
     /// The tasks with an ETA in a page. The other messages wait for one of Chard's rules, and are not listed.
-    private func entries(in batch: DeliveryBatch, of lane: Lane) -> [Entry] {
+    private func scheduledTasks(in batch: DeliveryBatch, of lane: Lane) -> [Entry] {
         let info = TaskInfo(context: context)
         return batch.deliveries.indices.compactMap { index in
             let delivery = Delivery(PriorityDispatch.Entry(batch: batch, index: index, epoch: 0), lane: lane)

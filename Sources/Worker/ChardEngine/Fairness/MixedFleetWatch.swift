@@ -21,14 +21,10 @@ final class MixedFleetWatch: EngineComponent {
     }
 
     /// Checks the fair queues that are due. After the first check, only busy queues are checked. Call it once a second.
-    func look() async {
+    func checkDueQueues() async {
         for lane in pool.consumed where lane.isFair.load(ordering: .relaxed) && lane.mayYield {
-            let due = nextChecks.withLock { $0[lane.index] }
-            let isBusy = pool.runners.load(lane: lane.index).freeSlots == 0
-            let isDue = due.map { clock.now >= $0 && isBusy } ?? true
-            guard isDue, !broker.isDraining.load(ordering: .relaxed) else { continue }
-
-            nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.interval) }
+            guard isDue(lane), !broker.isDraining.load(ordering: .relaxed) else { continue }
+            scheduleCheck(of: lane, after: Self.interval)
             do {
                 try await check(lane)
             } catch {
@@ -37,25 +33,37 @@ final class MixedFleetWatch: EngineComponent {
         }
     }
 
-    /// Whether a Celery worker consumes a queue. Returning a backlog is expensive, so the workers confirm the broker's
-    /// counts if they can be asked.
+    private func isDue(_ lane: Lane) -> Bool {
+        guard let nextCheck = nextChecks.withLock({ $0[lane.index] }) else { return true }
+        let isBusy = pool.runners.load(lane: lane.index).freeSlots == 0
+        return isBusy && clock.now >= nextCheck
+    }
+
+    private func scheduleCheck(of lane: Lane, after delay: Duration) {
+        nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: delay) }
+    }
+
+    /// Finds out whether a Celery worker consumes a queue. Returning a backlog is expensive, so the workers confirm the
+    /// broker's counts if they can be asked.
     ///
-    /// - Parameter isKnown: Whether the last check has found one.
-    private func hasCelery(_ lane: Lane, isKnown: Bool) async throws -> Bool {
+    /// - Parameter wasFound: Whether the last check has found one.
+    private func searchForCelery(in lane: Lane, wasFound: Bool) async throws -> Bool {
         let check = CeleryConsumerCheck(context: context)
         if celery.broker.capabilities.contains(.celeryConsumers) {
-            let count = try await check.consumers(of: lane.queue.name) ?? 0
-            guard try await check.isAmong(count, of: lane) == true else { return false }
+            let consumers = try await check.consumers(of: lane.queue.name) ?? 0
+            let isSuspected = try await check.isAmong(consumers, of: lane) ?? false
+            guard isSuspected else { return false }
             // Reading ahead cancels consumers, which a quorum queue continues to count, so its counts prove nothing.
-            if isKnown || (!configuration.worker.remoteControl && lane.queue.kind != .quorum) { return true }
+            let countsDecide = !configuration.worker.remoteControl && lane.queue.kind != .quorum
+            if wasFound || countsDecide { return true }
         }
-        nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.longInterval) }
+        scheduleCheck(of: lane, after: Self.longInterval)
         return try await check.askWorkers(lane)
     }
 
     private func check(_ lane: Lane) async throws {
         let readsAhead = lane.readsAhead.load(ordering: .relaxed)
-        let hasCelery = try await hasCelery(lane, isKnown: !readsAhead)
+        let hasCelery = try await searchForCelery(in: lane, wasFound: !readsAhead)
         pool.setReadsAhead(!hasCelery, in: lane)
         guard hasCelery else { return }
         if readsAhead {
@@ -71,12 +79,11 @@ final class MixedFleetWatch: EngineComponent {
         for number in pool.runners.read({ $0.fairBacklog(lane: lane.index) }) {
             // Only the counted messages are moved, because another worker may still be parking more.
             var remaining = try await holdingQueues.count(number, of: queue) ?? 0
+            let source = ParkedMessage.holdingQueue(number, of: queue)
             while remaining > 0, !Task.isCancelled {
-                let moved = try await holdingQueues.restore(
-                    from: ParkedMessage.holdingQueue(number, of: queue),
-                    to: queue
-                )
-                remaining = moved == 0 ? 0 : remaining - moved
+                let moved = try await holdingQueues.restore(from: source, to: queue)
+                if moved == 0 { break }
+                remaining -= moved
             }
         }
     }

@@ -27,9 +27,9 @@ struct DuplicateResultPoller {
         else { return }
         let stored = try await followers.stored(original.id, known)
         if let finalState = stored {
-            try await followers.answerFollowers(with: finalState)
+            try await followers.notifyFollowers(with: finalState)
         } else if isOverdue {
-            try await followers.answerFollowers(with: DuplicateResults.FinalState(of: original.id, known))
+            try await followers.notifyFollowers(with: DuplicateResults.FinalState(of: original.id, known))
         }
     }
 }

@@ -40,6 +40,13 @@ final class DuplicateResults: WorkerComponent {
         }
     }
 
+    /// An original whose stored state may be that of an earlier run is not checked for this long.
+    private static let outdatedStateDelay = Duration.seconds(3600)
+    /// How long the members of a burst are remembered, beyond twice the burst's wait.
+    private static let burstRetentionMargin = Duration.seconds(3600)
+    /// The shortest and the longest time until a duplicate checks again for a result that is about to be stored.
+    private static let resultPollDelays = Duration.milliseconds(20)...Duration.seconds(1)
+
     let context: WorkerContext
     private let flow: FlowState
     private let results: (any ResultStore)?
@@ -60,31 +67,31 @@ final class DuplicateResults: WorkerComponent {
     ///   - ignoringResult: Whether the original has `ignore_result`.
     ///   - mayRun: Whether the duplicate runs if the original has ended without a result.
     /// - Returns: Nil if the duplicate should run after all.
-    func follow(_ original: String, ignoringResult: Bool, _ run: TaskRun, mayRun: Bool) async throws -> Verdict? {
+    func follow(_ original: String, ignoringResult: Bool, with run: TaskRun, mayRun: Bool) async throws -> Verdict? {
         guard original != run.message.id else { return dropped(run, for: original) }
-        switch try await join(original, follower(run), run.holds?.rules) {
+        switch try await add(follower(run), to: original, under: run.holds?.rules) {
         case (let root, .added):
             // With `ignore_result`, only a Python task has no result to share.
             let isSilent = ignoringResult && root == original && run.known.rules.isPython
             try await watch(root, isSilent: isSilent, for: run)
             await celery.noteDelegation(of: run.message)
             return dropped(run, for: root)
-        case (let root, .ended(let end)): return try await copy(root, end, to: run, mayRun: mayRun)
+        case (let root, .ended(let end)): return try await copyResult(of: root, endedAs: end, to: run, mayRun: mayRun)
         case (_, .forwarded): return nil
         }
     }
 
     /// Adds a follower to the task at the end of a chain of followers, and returns that task's ID. The result is
     /// `forwarded` only if the chain leads back to the follower.
-    private func join(
-        _ original: String,
+    private func add(
         _ follower: Follower,
-        _ rules: FlowRules?
+        to original: String,
+        under rules: FlowRules?
     ) async throws -> (root: String, following: Following) {
         var target = original
         var seen = Set([follower.id])
         while seen.insert(target).inserted, let store = flow.store {
-            let following = try await store.follow(target, follower, for: Self.memory(rules))
+            let following = try await store.follow(target, follower, for: Self.retention(under: rules))
             guard case .forwarded(let next) = following else { return (target, following) }
             target = next
         }
@@ -94,23 +101,30 @@ final class DuplicateResults: WorkerComponent {
     /// Lists the original for `DuplicateResultPoller`, because a worker that is not Chard's may end it.
     private func watch(_ id: String, isSilent: Bool, for run: TaskRun) async throws {
         // Under an ID that is used again, a final state may be that of an earlier run.
-        let mayBeOutdated = TaskID.isUnique(id) ? false : try await stored(id, run.known) != nil
+        var mayBeOutdated = false
+        if !TaskID.isUnique(id) { mayBeOutdated = try await stored(id, run.known) != nil }
         try await flow.store?.watchOriginal(
             FollowedTask(task: run.message.task, id: id),
             in: run.delivery.lane.queue.name,
-            after: mayBeOutdated ? .seconds(3600) : HoldLimits.lease,
+            after: mayBeOutdated ? Self.outdatedStateDelay : HoldLimits.lease,
             isSilent: isSilent
         )
     }
 
     /// How long the store remembers followers and ended tasks. The members of a burst come back long after its end,
     /// while the duplicate of a unique task has seen the claim a moment ago.
-    static func memory(_ rules: FlowRules?) -> Duration {
-        rules?.debounce.map { $0.wait * 2 + .seconds(3600) } ?? HoldLimits.lease * 3
+    static func retention(under rules: FlowRules?) -> Duration {
+        guard let debounce = rules?.debounce else { return HoldLimits.lease * 3 }
+        return debounce.wait * 2 + burstRetentionMargin
     }
 
     /// Gives a run the result of an original that has ended. Returns nil if the duplicate should run after all.
-    func copy(_ original: String, _ end: FollowedEnd, to run: TaskRun, mayRun: Bool) async throws -> Verdict? {
+    func copyResult(
+        of original: String,
+        endedAs end: FollowedEnd,
+        to run: TaskRun,
+        mayRun: Bool
+    ) async throws -> Verdict? {
         // An ID may be used again, so a state that contradicts `end` is that of an earlier run.
         if let finalState = try await stored(original, run.known), finalState.succeeded == end.succeeded {
             return try await drop(run, with: finalState)
@@ -119,7 +133,7 @@ final class DuplicateResults: WorkerComponent {
         if !run.ignoresResult {
             // The result is stored shortly after the end.
             if end.age < HoldLimits.lease {
-                let delay = min(max(end.age, .milliseconds(20)), .seconds(1))
+                let delay = min(max(end.age, Self.resultPollDelays.lowerBound), Self.resultPollDelays.upperBound)
                 return .wait(.here(delay))
             }
             if mayRun { return nil }
@@ -134,7 +148,7 @@ final class DuplicateResults: WorkerComponent {
         guard finalState.id != id else { return dropped(run, for: id) }
         // Only the member of a burst can have followers before it has a claim.
         if rules?.debounce != nil {
-            try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.memory(rules))
+            try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.retention(under: rules))
         }
         try await notify([follower(run).text], with: finalState)
         return dropped(run, for: finalState.id)
@@ -164,23 +178,30 @@ final class DuplicateResults: WorkerComponent {
     /// Whether a redelivered message has itself succeeded before, so that it will be discarded.
     func hasSucceeded(repeat run: TaskRun) async throws -> Bool {
         guard run.isRepeat, TaskID.isUnique(run.message.id) else { return false }
-        if !run.message.isResent, try await results?.hasReceipt(of: run.identity) != true { return false }
-        return try await stored(run.message.id, run.known)?.succeeded == true
+        if !run.message.isResent {
+            guard let results, try await results.hasReceipt(of: run.identity) else { return false }
+        }
+        return try await hasStoredSuccess(run.message.id, of: run.known)
+    }
+
+    func hasStoredSuccess(_ id: String, of task: KnownTask) async throws -> Bool {
+        guard let finalState = try await stored(id, task) else { return false }
+        return finalState.succeeded
     }
 
     // MARK: Notifying followers
 
     /// Gives the followers of a task that has ended its result, and lets no later ones be added.
     func close(_ id: String, with finalState: FinalState, _ rules: FlowRules?) async throws {
-        try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.memory(rules))
+        try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.retention(under: rules))
         var seen = Set([id])
-        try await answerFollowers(of: id, finalState, &seen)
+        try await notifyFollowers(of: id, with: finalState, seen: &seen)
     }
 
     /// Gives the followers of a task its result. Unlike `close`, it still lets later followers be added.
-    func answerFollowers(with finalState: FinalState) async throws {
+    func notifyFollowers(with finalState: FinalState) async throws {
         var seen = Set([finalState.id])
-        try await answerFollowers(of: finalState.id, finalState, &seen)
+        try await notifyFollowers(of: finalState.id, with: finalState, seen: &seen)
     }
 
     /// Passes the followers of a task that will not run to another task.
@@ -192,7 +213,7 @@ final class DuplicateResults: WorkerComponent {
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
             var watched: String?
             for text in followers {
-                let (root, following) = try await join(successor, Follower(text: text), run.holds?.rules)
+                let (root, following) = try await add(Follower(text: text), to: successor, under: run.holds?.rules)
                 // If the successor was dropped for this task or for the follower, they share this task's final state.
                 if case .forwarded = following { return }
                 if root == id { return }
@@ -209,13 +230,13 @@ final class DuplicateResults: WorkerComponent {
 
     private func notify(_ followers: [String], with finalState: FinalState) async throws {
         var seen = Set([finalState.id])
-        try await notify(followers, finalState, &seen)
+        try await notify(followers, with: finalState, seen: &seen)
     }
 
     /// Copies a final state to followers, and to their followers in turn.
     ///
     /// - Parameter seen: The tasks that have the state already. Redeliveries can make two tasks follow each other.
-    private func notify(_ followers: [String], _ finalState: FinalState, _ seen: inout Set<String>) async throws {
+    private func notify(_ followers: [String], with finalState: FinalState, seen: inout Set<String>) async throws {
         for follower in followers.map(Follower.init(text:)) {
             let id = follower.id
             guard seen.insert(id).inserted else { continue }
@@ -228,14 +249,14 @@ final class DuplicateResults: WorkerComponent {
                 case .python(let task, let source, _): try await python?.copyResult(of: task, from: source, to: id)
                 }
             }
-            try await answerFollowers(of: id, finalState, &seen)
+            try await notifyFollowers(of: id, with: finalState, seen: &seen)
         }
     }
 
-    private func answerFollowers(of id: String, _ finalState: FinalState, _ seen: inout Set<String>) async throws {
+    private func notifyFollowers(of id: String, with finalState: FinalState, seen: inout Set<String>) async throws {
         guard let store = flow.store else { return }
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
-            try await notify(followers, finalState, &seen)
+            try await notify(followers, with: finalState, seen: &seen)
             guard try await store.answered(followers, of: id) else { return }
         }
     }

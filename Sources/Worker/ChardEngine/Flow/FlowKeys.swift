@@ -4,10 +4,31 @@ import Synchronization
 
 /// Computes the keys under which a task is limited, deduplicated or debounced.
 final class FlowKeys: WorkerComponent {
+    /// A kind of rule that has a key. The raw value is its name in the settings.
+    private enum RuleKind: String {
+        case concurrency, throttle, fair, unique, debounce
+
+        /// What happens to the tasks that lack an argument of the rule's key.
+        var effectOfMissingArgument: String {
+            switch self {
+            case .concurrency: "such tasks share one limit"
+            case .throttle: "such tasks share one budget"
+            case .fair: "such tasks count as one customer"
+            case .unique: "such tasks are not deduplicated"
+            case .debounce: "such tasks are not debounced"
+            }
+        }
+    }
+
+    private struct Warning: Hashable {
+        var task: String
+        var rule: RuleKind
+    }
+
     let context: WorkerContext
     private let python: (any PythonHost)?
-    /// The pairs of a task and a rule for which a missing argument has been logged.
-    private let warned = Mutex<Set<String>>([])
+    /// The missing arguments that have been logged.
+    private let warned = Mutex<Set<Warning>>([])
 
     init(_ context: WorkerContext, python: (any PythonHost)?) {
         self.context = context
@@ -35,7 +56,7 @@ final class FlowKeys: WorkerComponent {
     func line(of run: TaskRun, _ rule: ConcurrencyLimit) async throws -> FlowLine {
         guard !rule.key.isEmpty else { return .limit(task: run.message.task, key: "") }
         let arguments = try await arguments(of: run)
-        warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
+        warnIfMissing(rule.key, from: arguments, of: run, rule: .concurrency)
         return .limit(task: run.message.task, key: arguments.key(rule.key))
     }
 
@@ -48,18 +69,18 @@ final class FlowKeys: WorkerComponent {
         var line = KeyedLine()
 
         if let rule = rules.concurrency {
-            warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
+            warnIfMissing(rule.key, from: arguments, of: run, rule: .concurrency)
             let key = rule.name == nil ? arguments.key(rule.key) : arguments.sharedKey(rule.key)
             line.limit = KeyedLine.Scope(name: rule.name ?? "", key: key)
         }
         if let rule = rules.throttle {
-            warnIfMissing(rule.key, arguments, run, rule: "throttle", effect: "such tasks share one budget")
+            warnIfMissing(rule.key, from: arguments, of: run, rule: .throttle)
             line.throttle = KeyedLine.Scope(name: rule.name ?? task, key: arguments.sharedKey(rule.key))
         }
         if let rule = rules.fair, try await isActive(rule, for: run) {
             // A queue's rule is for tasks of all kinds, so a missing argument is not worth a warning.
             let names = rule == run.delivery.lane.queue.fair ? [] : rule.key
-            warnIfMissing(names, arguments, run, rule: "fair", effect: "such tasks count as one customer")
+            warnIfMissing(names, from: arguments, of: run, rule: .fair)
             line.fair = arguments.sharedKey(rule.key)
         }
 
@@ -83,8 +104,8 @@ final class FlowKeys: WorkerComponent {
     func claim(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.unique else { return nil }
         let arguments = try await arguments(of: run)
-        guard try await isAlone(run, arguments) else { return nil }
-        warnIfMissing(rule.key, arguments, run, rule: "unique", effect: "such tasks are not deduplicated")
+        guard try await isAlone(run, arguments: arguments) else { return nil }
+        warnIfMissing(rule.key, from: arguments, of: run, rule: .unique)
         return rule.claimKey(run.message.task, arguments).map(storedKey)
     }
 
@@ -97,8 +118,8 @@ final class FlowKeys: WorkerComponent {
     func burst(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.debounce else { return nil }
         let arguments = try await arguments(of: run)
-        guard try await isAlone(run, arguments) else { return nil }
-        warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
+        guard try await isAlone(run, arguments: arguments) else { return nil }
+        warnIfMissing(rule.key, from: arguments, of: run, rule: .debounce)
         return rule.burstKey(run.message.task, arguments).map(storedKey)
     }
 
@@ -106,7 +127,7 @@ final class FlowKeys: WorkerComponent {
     private func storedKey(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }
 
     /// Whether a task is independent of any workflow. A step of a workflow is never dropped.
-    private func isAlone(_ run: TaskRun, _ arguments: FlowArguments) async throws -> Bool {
+    private func isAlone(_ run: TaskRun, arguments: FlowArguments) async throws -> Bool {
         guard arguments.isAlone else { return false }
         if let known = run.holds?.current.isAlone { return known }
         let isAlone = try await !isWorkflowStep(run.message)
@@ -132,23 +153,22 @@ final class FlowKeys: WorkerComponent {
         guard let meta, meta.status == .success, meta.groupID != nil else { return false }
 
         func contains(_ tuple: ResultTuple) -> Bool {
-            tuple.id == message.id || tuple.children?.contains(where: contains) == true
+            tuple.id == message.id || (tuple.children ?? []).contains(where: contains)
         }
-        return !(meta.children ?? []).compactMap(ResultTuple.init(celeryValue:)).contains(where: contains)
+        let children = (meta.children ?? []).compactMap(ResultTuple.init(celeryValue:))
+        return !children.contains(where: contains)
     }
 
-    private func warnIfMissing(
-        _ names: [String],
-        _ arguments: FlowArguments,
-        _ run: TaskRun,
-        rule: String,
-        effect: String
-    ) {
-        guard let name = names.first(where: { arguments[$0] == nil }),
-            warned.withLock({ $0.insert("\(run.message.task)\t\(rule)").inserted })
-        else { return }
+    /// Logs a key's argument that a task lacks, once for each task and rule.
+    private func warnIfMissing(_ names: [String], from arguments: FlowArguments, of run: TaskRun, rule: RuleKind) {
+        guard let name = names.first(where: { arguments[$0] == nil }) else { return }
+        let warning = Warning(task: run.message.task, rule: rule)
+        guard warned.withLock({ $0.insert(warning).inserted }) else { return }
         logger.warning(
-            "Task \(run.message.label) has no argument \"\(name)\", which is its \(rule) key; \(effect). Pass the argument by name, or use its position as the key."
+            """
+            Task \(run.message.label) has no argument "\(name)", which is its \(rule.rawValue) key; \
+            \(rule.effectOfMissingArgument). Pass the argument by name, or use its position as the key.
+            """
         )
     }
 }

@@ -71,14 +71,14 @@ final class FlowState: Sendable {
     }
 
     /// The registered queues. Read it before a request to Redis, whose reply may predate a registration.
-    var known: Set<String> { state.withLock { $0.known } }
+    var registeredQueues: Set<String> { state.withLock { $0.known } }
 
     /// Records that a queue is registered.
-    func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
+    func markRegistered(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
 
     /// Registers queues that the store does not know, because they are new or the store has lost its data.
     ///
-    /// - Parameter known: The value of the property `known` before the store was asked.
+    /// - Parameter known: The value of `registeredQueues` before the store was asked.
     func open(_ queues: [String], known: Set<String>) async throws {
         guard !queues.isEmpty else { return }
         let client = holdingQueues.connection()
@@ -106,12 +106,18 @@ final class FlowState: Sendable {
             let new = Task(executorPreference: clock.executor) {
                 defer { self.state.withLock { $0.opening[queue] = nil } }
                 try await work()
-                self.learn(queue)
+                self.markRegistered(queue)
             }
             state.opening[queue] = new
             return new
         }
         try await task?.value
+    }
+
+    /// Asks the broker whether a holding queue exists and has messages.
+    func hasMessages(inHoldingQueue number: Int, of queue: String) async throws -> Bool {
+        guard let count = try await holdingQueues.count(number, of: queue) else { return false }
+        return count > 0
     }
 
     /// Marks a line as being returned to its partition. Returns false if this worker is already returning it.

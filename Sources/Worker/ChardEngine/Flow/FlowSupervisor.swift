@@ -6,12 +6,12 @@ import Synchronization
 
 /// The background work of flow control: refreshes pauses, renews holds, and finds parked tasks that could start.
 package final class FlowSupervisor: EngineComponent {
+    /// How long the worker's start waits for the pauses.
+    private static let startTimeout = Duration.seconds(2)
+
     package let resources: EngineResources
     private let parts: FlowComponents
     private let runs: Runs
-    /// Since when holds have been renewed without a failure. Shortly after a failure, the runs of live workers may seem
-    /// dead.
-    private let healthySince = Mutex<MonotonicTime?>(nil)
     private let finder: LineFinder
     private let partitionHeads: PartitionHeads
     /// The indices of the queues that were last reported to the scheduler as having rules.
@@ -59,7 +59,7 @@ package final class FlowSupervisor: EngineComponent {
     /// Resumes the lines of a queue that has a consumer again.
     package func didOpen(_ lane: Lane) {
         pool.runners.send(.queueOpened(lane.index))
-        finder.lookSoon(at: lane)
+        finder.pollEarly(for: lane)
     }
 
     package var waitingTasks: WaitingTaskReturn { WaitingTaskReturn(resources, state) }
@@ -71,7 +71,7 @@ package final class FlowSupervisor: EngineComponent {
         guard state.store != nil else { return warnOfMissingFlow() }
         warnOfDroppedUpdates()
         for text in pool.consumed.compactMap(FlowKeyCheck.warning) { logger.warning("\(text)") }
-        _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
+        _ = try? await withTimeout(Self.startTimeout, "loading pauses", clock: clock) {
             try await self.followPauses()
         }
     }
@@ -90,25 +90,26 @@ package final class FlowSupervisor: EngineComponent {
             sharesWakeUps: true,
             stopsWork: stopsWork
         ) { [self] _ in
-            await partitionHeads.look()
+            await partitionHeads.recheck()
             try await followPauses()
-            if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
+            if !broker.isDraining.load(ordering: .relaxed) { try await finder.poll() }
             try await reportExhaustedLimits()
             return nil
         }
     }
 
     private func holdsLoop(_ store: any HoldStore) -> BackgroundLoop {
-        BackgroundLoop(
+        let renewer = HoldRenewer(runs: runs, parts: parts, store: store)
+        return BackgroundLoop(
             "renewing slots and claims",
             every: .seconds(3),
             for: celery,
             sharesWakeUps: true,
             stopsWork: stopsWork
         ) { [self] _ in
-            try await renewHolds(store)
+            try await renewer.renewAll()
             try await finder.keepOpen()
-            try await notifyOrphans(store)
+            try await renewer.notifyFollowersOfDeadRuns(where: isControlled)
             return nil
         }
     }
@@ -136,7 +137,7 @@ package final class FlowSupervisor: EngineComponent {
             for: celery,
             sharesWakeUps: true
         ) { _ in
-            await fleet.look()
+            await fleet.checkDueQueues()
             return nil
         }
     }
@@ -147,6 +148,7 @@ package final class FlowSupervisor: EngineComponent {
         ErrorKind(error).needsOperator && pool.lanes.all.contains(where: isControlled)
     }
 
+    /// Whether a rule or a pause may apply to a queue's tasks.
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }
 
     /// Records the exhausted limits, so that the monitor and the autoscaler can distinguish a line that waits for a
@@ -172,7 +174,8 @@ package final class FlowSupervisor: EngineComponent {
 
     private func warnOfDroppedUpdates() {
         let tasks = pool.lanes.all.flatMap(\.tasks.values).filter { known in
-            known.rules.flow?.debounce != nil && known.rules.flow?.unique.map { $0.stage != .waiting } == true
+            guard let rules = known.rules.flow, rules.debounce != nil, let unique = rules.unique else { return false }
+            return unique.stage != .waiting
         }
         for name in Set(tasks.map(\.task.name)).sorted() {
             logger.warning(
@@ -207,79 +210,5 @@ package final class FlowSupervisor: EngineComponent {
         } else {
             broker.submit(.adjust(lane))
         }
-    }
-
-    // MARK: Holds
-
-    /// Renews the slots and claims of all running tasks.
-    private func renewHolds(_ store: any HoldStore) async throws {
-        try await withThrowingTaskGroup { group in
-            for run in runs.running.all {
-                guard let holds = run.holds else { continue }
-                group.addTask {
-                    try await self.renew(holds, run.delivery.lane, store)
-                    guard holds.isShared else { return }
-                    // While the task runs here, its followers need no check, which could find the state of an earlier
-                    // run.
-                    let original = FollowedTask(task: run.message.task, id: run.message.id)
-                    let queue = run.delivery.lane.queue
-                    try await store.watchOriginal(original, in: queue.name, after: HoldLimits.lease, isSilent: false)
-                }
-            }
-            try await group.waitForAll()
-        }
-    }
-
-    private func renew(_ holds: Holds, _ lane: Lane, _ store: any HoldStore) async throws {
-        let held = holds.current
-        // If the run has ended meanwhile, the renewal has restored what was released, so that is released again.
-        defer {
-            // Only a slot that was freed is released, because another task may have any other slot by now.
-            if var slot = held.slot, slot.fate.isFreed.load(ordering: .acquiring) {
-                slot.taken = nil
-                parts.lines.permits.release(slot, in: lane)
-            }
-            if holds.current.watch == nil { runs.release.release(Holds.State(watch: held.watch), lane) }
-        }
-
-        if let slot = held.slot { try await store.keep(slot.token, slot.line) }
-        if let watch = held.watch { try await store.watch(watch, in: lane.queue.name) }
-        guard let held = held.claim else { return }
-        // The second attempt is for a store that has lost its data.
-        for expected in [held.claim, nil] {
-            let swap = try await store.swapClaim(
-                held.key,
-                from: expected,
-                to: held.claim,
-                lifetime: held.lifetime,
-                listedFor: HoldLimits.lease
-            )
-            guard swap == .found(nil) else { return }
-        }
-    }
-
-    /// Notifies the followers of runs that were acknowledged early and died with their worker.
-    private func notifyOrphans(_ store: any HoldStore) async throws {
-        let began = clock.now
-        let since = healthySince.withLock { exchange(&$0, with: nil) }
-        for lane in pool.consumed where lane.hasEarlyAcknowledgements && isControlled(lane) {
-            let lapsed = try await store.lapsedRuns(in: lane.queue.name)
-            // A slow reply means that the store was unavailable, for the other workers too.
-            guard clock.now < began.advanced(by: HoldLimits.lease / 4) else { return }
-            guard let since, since.advanced(by: HoldLimits.lease / 2) < began else { continue }
-            for text in lapsed {
-                if let run = WatchedRun(text) { try await notifyFollowers(of: run, in: lane) }
-                try await store.unwatch(text, in: lane.queue.name)
-            }
-        }
-        healthySince.withLock { $0 = since ?? began }
-    }
-
-    private func notifyFollowers(of run: WatchedRun, in lane: Lane) async throws {
-        let known = lane.tasks[run.task]
-        let stored = try await parts.followers.stored(run.id, known)
-        let finalState = stored ?? DuplicateResults.FinalState(of: run.id, known)
-        let rules = state.overrides.rules(of: run.task, known?.rules.flow)
-        try await parts.followers.close(run.id, with: finalState, rules)
     }
 }

@@ -1,34 +1,46 @@
 /// Rejects at startup the throttles, fairness and named limits that cannot work. Options in Swift code pass no other
 /// check.
 enum SharedRuleCheck {
+    /// One task's use of a named rule.
+    private struct Use {
+        var task: String
+        /// The kind and the name of the rule, as an error shows them.
+        var rule: String
+        /// The settings that all tasks with the rule must agree on, as an error shows them.
+        var settings: String
+    }
+
     static func check(_ tasks: [(name: String, rules: FlowRules)]) throws(CeleryError) {
-        // The first task with each named rule, which the others are compared with.
-        var first: [String: (task: String, form: String)] = [:]
+        // The first use of each named rule, which the others are compared with.
+        var firstUses: [String: Use] = [:]
         for (task, rules) in tasks {
             if let problem = problem(of: rules) { throw .notRunning("task \(task): \(problem)") }
-            for (rule, form) in sharedForms(of: rules, task: task) {
-                let (other, expected) = first[rule] ?? (task, form)
-                first[rule] = (other, expected)
-                guard form != expected else { continue }
+            for use in namedRules(in: rules, of: task) {
+                let first = firstUses[use.rule] ?? use
+                firstUses[use.rule] = first
+                guard use.settings != first.settings else { continue }
                 throw .notRunning(
-                    "the tasks \(other) and \(task) share the \(rule), but one has \(expected) and the other \(form); "
-                        + "make them equal, or use two names"
+                    """
+                    the tasks \(first.task) and \(task) share the \(use.rule), but one has \(first.settings) and the \
+                    other \(use.settings); make them equal, or use two names
+                    """
                 )
             }
         }
     }
 
-    /// Each named rule of a task, with the settings that all tasks with that rule must agree on.
-    private static func sharedForms(of rules: FlowRules, task: String) -> [(rule: String, form: String)] {
-        var forms: [(rule: String, form: String)] = []
+    private static func namedRules(in rules: FlowRules, of task: String) -> [Use] {
+        var uses: [Use] = []
         if let rule = rules.throttle {
             let rates = rule.rates.sorted { $0.period < $1.period }.map(\.description).joined(separator: ", ")
-            forms.append(("throttle \"\(rule.name ?? task)\"", "[\(rates)] with \(rule.key.count.counted("key"))"))
+            let settings = "[\(rates)] with \(rule.key.count.counted("key"))"
+            uses.append(Use(task: task, rule: "throttle \"\(rule.name ?? task)\"", settings: settings))
         }
         if let rule = rules.concurrency, let name = rule.name {
-            forms.append(("concurrency limit \"\(name)\"", "\(rule.limit) with \(rule.key.count.counted("key"))"))
+            let settings = "\(rule.limit) with \(rule.key.count.counted("key"))"
+            uses.append(Use(task: task, rule: "concurrency limit \"\(name)\"", settings: settings))
         }
-        return forms
+        return uses
     }
 
     /// Why a task's rules are invalid, or nil if they are valid.
@@ -41,7 +53,8 @@ enum SharedRuleCheck {
             if Set(rule.rates.map(\.period)).count < rule.rates.count {
                 return "its throttle has two rates with one period; remove one"
             }
-            if case .fixed(let cost) = rule.cost, cost < 0 || cost > rule.narrowest?.count ?? .max {
+            let maxCost = rule.narrowest?.count ?? .max
+            if case .fixed(let cost) = rule.cost, cost < 0 || cost > maxCost {
                 return "its throttle's cost must be from 0 to the count of each rate, not \(cost)"
             }
         }

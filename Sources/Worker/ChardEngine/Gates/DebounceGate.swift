@@ -5,8 +5,18 @@ import Synchronization
 
 /// Lets only the last task of a burst run.
 struct DebounceGate: Gate {
-    /// The header that names the burst that a waiting message has joined. Its value is `ROUND MEMBER`, or `true` in
-    /// format 2.
+    /// A waiting message's place in the burst that it has joined.
+    struct Membership {
+        var round: Int
+        /// The message's name among the members of the burst.
+        var name: String
+
+        var headerValue: CeleryValue { .string("\(round) \(name)") }
+    }
+
+    /// The round of a message that has not joined a burst yet.
+    private static let noRound = 0
+    /// The header with a message's ``Membership``. Its value is `ROUND MEMBER`, or `true` in format 2.
     private static let header = "x-chard-burst"
 
     let flow: FlowState
@@ -21,14 +31,14 @@ struct DebounceGate: Gate {
     }
 
     func check(_ run: TaskRun) async throws -> Verdict {
-        guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)
-        else { return .pass }
+        guard let store = flow.store, let rule = run.holds?.rules.debounce else { return .pass }
+        guard let key = try await keys.burst(of: run) else { return .pass }
         // A copy would displace the tasks of a later burst, and then not run for them.
         if let verdict = await token.verdictIfCopy(run) { return verdict }
 
         let member = member(for: run)
         // A task that would expire while it waits must not displace those before it.
-        if member.round == 0, wouldExpire(run.message, under: rule) {
+        if member.round == Self.noRound, wouldExpire(run.message, under: rule) {
             return .refuse(.expired(run.message, ignoresResult: run.ignoresResult))
         }
 
@@ -40,15 +50,17 @@ struct DebounceGate: Gate {
         switch turn {
         case .run: return .pass
         case .wait(let time, let round):
-            return .wait(.inBroker(time, headers: [Self.header: .string("\(round) \(member.name)")]))
+            let membership = Membership(round: round, name: member.name)
+            return .wait(.inBroker(time, headers: [Self.header: membership.headerValue]))
         case .after(let other):
             let original = BurstMember.taskID(of: other)
             let ignoresResult = other.hasSuffix(BurstMember.silentSuffix)
-            return try await followers.follow(original, ignoringResult: ignoresResult, run, mayRun: false) ?? .pass
+            return try await followers.follow(original, ignoringResult: ignoresResult, with: run, mayRun: false)
+                ?? .pass
         }
     }
 
-    /// Describes a run as a member of its burst. The round is 0 for a message that has not joined one yet.
+    /// Describes a run as a member of its burst.
     private func member(for run: TaskRun) -> BurstMember {
         let id = run.message.id
         var suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
@@ -57,7 +69,7 @@ struct DebounceGate: Gate {
         let delivery = run.delivery
         return BurstMember(
             name: membership?.name ?? "\(id)\t\(suffix)",
-            round: membership?.round ?? 0,
+            round: membership?.round ?? Self.noRound,
             channel: "\(flow.worker) \(delivery.epoch) \(delivery.frame.channel)",
             place: delivery.frame.deliveryTag
         )
@@ -71,12 +83,14 @@ struct DebounceGate: Gate {
 
     /// The burst that a message has joined, or nil if it has joined none. A header that a task has passed on to another
     /// task does not count.
-    static func membership(of message: TaskMessage) -> (round: Int, name: String)? {
+    static func membership(of message: TaskMessage) -> Membership? {
         guard let value = message.header(header) else { return nil }
-        guard let parts = value.stringValue?.split(separator: " ", maxSplits: 1) else { return (1, message.id) }
-        guard parts.count == 2, let round = Int(parts[0]), BurstMember.taskID(of: String(parts[1])) == message.id else {
-            return nil
-        }
-        return (round, String(parts[1]))
+        // In format 2, a burst has one round, and its members are named by their task IDs.
+        guard let text = value.stringValue else { return Membership(round: 1, name: message.id) }
+
+        let parts = text.split(separator: " ", maxSplits: 1)
+        guard parts.count == 2, let round = Int(parts[0]) else { return nil }
+        let name = String(parts[1])
+        return BurstMember.taskID(of: name) == message.id ? Membership(round: round, name: name) : nil
     }
 }

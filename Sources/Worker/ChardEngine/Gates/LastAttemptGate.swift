@@ -17,6 +17,9 @@ final class LastAttemptGate: Gate {
         /// repeatedly.
         var run: TaskRun?
         var lastCheck: MonotonicTime
+
+        /// Whether `candidate` is this attempt's message, and has not started yet.
+        func isWaiting(as candidate: TaskRun) -> Bool { run == nil && identity == candidate.identity }
     }
 
     /// The periods of an isolation, counted from the attempt's arrival.
@@ -28,6 +31,8 @@ final class LastAttemptGate: Gate {
     }
 
     private static let pollInterval = Duration.milliseconds(200)
+    /// How often a task that has been through a crash checks whether another task's last attempt is over.
+    private static let crashedTaskPollInterval = Duration.seconds(1)
     /// A waiting attempt that has not been checked for this long was requeued or revoked.
     private static let checkTimeout = Duration.seconds(5)
     private static let fromCrashedTasks = Isolation(wait: .seconds(30), hold: .seconds(60))
@@ -46,41 +51,42 @@ final class LastAttemptGate: Gate {
     func check(_ run: TaskRun) -> Verdict {
         let now = runs.clock.now
         return attempt.withLock { attempt in
-            dropIfOver(&attempt, now)
+            dropIfOver(&attempt, at: now)
             guard let current = attempt else { return .pass }
-            guard current.run == nil, current.identity == run.identity else {
+            guard current.isWaiting(as: run) else {
                 let holdsBack = current.isExclusive && now < current.since.advanced(by: Self.fromAllTasks.hold)
                 return holdsBack ? .wait(.here(Self.pollInterval)) : .pass
             }
             attempt?.lastCheck = now
-            return mustWait(current, besides: run, now) ? .wait(.here(Self.pollInterval)) : .pass
+            return mustWait(current, ignoring: run, at: now) ? .wait(.here(Self.pollInterval)) : .pass
         }
     }
 
-    /// Checks a run after its start is counted. If the run has to wait, the caller subtracts that start again.
-    func check(_ run: TaskRun, start: Int) -> Verdict {
+    /// Checks a run after its start is counted, and begins the isolation if that start is the last. If the run has to
+    /// wait, the caller subtracts the start again.
+    func admit(_ run: TaskRun, start: Int) -> Verdict {
         let isLast = start == run.known.rules.maxDeliveries
         let now = runs.clock.now
         guard isLast || Self.hasCrashed(run) else { return .pass }
         return attempt.withLock { attempt in
-            dropIfOver(&attempt, now)
+            dropIfOver(&attempt, at: now)
             if attempt == nil, isLast {
                 attempt = Attempt(identity: run.identity, isExclusive: sharesProcess(run), since: now, lastCheck: now)
                 isActive.store(true, ordering: .relaxed)
             }
 
             guard let current = attempt else { return .pass }
-            guard current.run == nil, current.identity == run.identity else {
-                return .wait(.here(Self.pollInterval * 5))
+            guard current.isWaiting(as: run) else {
+                return .wait(.here(Self.crashedTaskPollInterval))
             }
             attempt?.lastCheck = now
-            guard !mustWait(current, besides: run, now) else { return .wait(.here(Self.pollInterval)) }
+            guard !mustWait(current, ignoring: run, at: now) else { return .wait(.here(Self.pollInterval)) }
             attempt?.run = run
             return .pass
         }
     }
 
-    private func dropIfOver(_ attempt: inout Attempt?, _ now: MonotonicTime) {
+    private func dropIfOver(_ attempt: inout Attempt?, at now: MonotonicTime) {
         guard let current = attempt else { return }
         let hasEnded: Bool
         if let run = current.run {
@@ -94,7 +100,7 @@ final class LastAttemptGate: Gate {
     }
 
     /// Whether a task that the attempt must wait for is running.
-    private func mustWait(_ attempt: Attempt, besides run: TaskRun, _ now: MonotonicTime) -> Bool {
+    private func mustWait(_ attempt: Attempt, ignoring run: TaskRun, at now: MonotonicTime) -> Bool {
         guard now < attempt.since.advanced(by: Self.fromCrashedTasks.wait) else { return false }
         let waitsForAll = attempt.isExclusive && now < attempt.since.advanced(by: Self.fromAllTasks.wait)
         return runs.running.all.contains { $0 !== run && (waitsForAll || Self.hasCrashed($0)) }
@@ -104,11 +110,14 @@ final class LastAttemptGate: Gate {
     /// only have been prefetched the first time.
     private static func hasCrashed(_ run: TaskRun) -> Bool { run.state.withLock(\.starts) > 2 }
 
+    /// Whether other tasks run in the same process as this one.
     private func sharesProcess(_ run: TaskRun) -> Bool {
         guard let task = run.known.task.python else {
             let external = runs.configuration.catalogue.settings(forTask: run.known.task.name)?.external
             return run.known.rules.pool != .processes && external == nil
         }
-        return task.asyncConcurrency != nil || runs.pool.python?.kind.runsOneTaskPerChild == false
+        if task.asyncConcurrency != nil { return true }
+        guard let pythonPool = runs.pool.python else { return false }
+        return !pythonPool.kind.runsOneTaskPerChild
     }
 }

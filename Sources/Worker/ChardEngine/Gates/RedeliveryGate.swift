@@ -5,10 +5,37 @@ import Synchronization
 
 /// Checks a redelivered message, whose task may have run wholly or in part.
 struct RedeliveryGate: EngineComponent, Gate {
-    /// The count of a message whose task has stored its final state.
-    private static let finished = 0
-    /// The count of a message whose task has sent its retry.
-    private static let retried = -1
+    /// The result of counting a start.
+    private enum StartCount {
+        /// The number of this start, counted from 1.
+        case start(Int)
+        /// The task has stored its final state.
+        case finished
+        /// The task has sent its retry.
+        case retried
+
+        /// Decodes the reply of `ResultStore.countStart`.
+        init(rawValue: Int) {
+            switch rawValue {
+            case 0: self = .finished
+            case -1: self = .retried
+            default: self = .start(rawValue)
+            }
+        }
+
+        var rawValue: Int {
+            switch self {
+            case .start(let number): number
+            case .finished: 0
+            case .retried: -1
+            }
+        }
+    }
+
+    private static let twinPollInterval = Duration.milliseconds(20)
+    private static let receiptPollInterval = Duration.milliseconds(50)
+    /// How long a redelivery waits at most for an earlier delivery's result to be stored.
+    private static let maxOutboxWaitMilliseconds = 1000
 
     let runs: Runs
     let revocations: Revocations
@@ -28,23 +55,23 @@ struct RedeliveryGate: EngineComponent, Gate {
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
         guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
-        run.state.withLock { $0.starts = count }
+        run.state.withLock { $0.starts = count.rawValue }
         starts.forgetAfterAcknowledgement(run)
 
         switch count {
-        case Self.finished, Self.retried:
+        case .finished, .retried:
             logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
-            if count == Self.finished, await !workflow.finishChord(run) { return .abandon }
+            if case .finished = count, await !workflow.finishChord(run) { return .abandon }
             return .discard
-        case ...run.known.rules.maxDeliveries:
-            return await verdict(forAllowedStart: count, of: run)
-        default:
-            return .refuse(.tooManyDeliveries(run.message, starts: count))
+        case .start(let number) where number <= run.known.rules.maxDeliveries:
+            return await recheck(run, allowedStart: number)
+        case .start(let number):
+            return .refuse(.tooManyDeliveries(run.message, starts: number))
         }
     }
 
     /// Repeats the checks whose result may have changed while the start was counted.
-    private func verdict(forAllowedStart count: Int, of run: TaskRun) async -> Verdict {
+    private func recheck(_ run: TaskRun, allowedStart count: Int) async -> Verdict {
         if let revocation = revocations.revocation(of: run.message) {
             return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
         }
@@ -55,7 +82,7 @@ struct RedeliveryGate: EngineComponent, Gate {
             return .abandon
         }
 
-        let verdict = lastAttempt.check(run, start: count)
+        let verdict = lastAttempt.admit(run, start: count)
         if case .wait = verdict { await starts.uncount(run) }
         return verdict
     }
@@ -70,7 +97,7 @@ struct RedeliveryGate: EngineComponent, Gate {
             while runs.running.contains(twin) {
                 // This delivery may be requeued meanwhile too, and the next one would take another slot.
                 guard run.delivery.isCurrent else { return false }
-                try? await clock.sleep(for: .milliseconds(20))
+                try? await clock.sleep(for: Self.twinPollInterval)
             }
         }
         let isOrphan = runs.running.takeOrphan(run)
@@ -81,21 +108,24 @@ struct RedeliveryGate: EngineComponent, Gate {
 
     /// Counts a start in the store. A result under the task's ID may be that of another message, so the message counts
     /// as finished only if its sender has marked it as resent, or if it has a ``Receipt``.
-    private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
+    private func countInStore(_ run: TaskRun, results: any ResultStore, isOrphan: Bool) async throws -> StartCount {
         let identity = run.identity
         let start = run.state.withLock(\.rare.startToken) ?? TaskID.make()
         run.state.withLock { $0.rare.startToken = start }
+
         // Messages with a chosen ID are often identical, so only a tag distinguishes their receipts.
         let isUnique = TaskID.isUnique(identity.taskID)
-        let count = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
-        guard count <= 0, !(run.message.isResent && isUnique) else { return count }
+        let reply = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
+        let count = StartCount(rawValue: reply)
+        if case .start = count { return count }
+        if run.message.isResent, isUnique { return count }
 
         if try await takeReceipt(of: identity, in: results, isOrphan: isOrphan) {
             run.state.withLock { $0.hasTakenReceipt = true }
             return count
         }
         run.state.withLock { $0.isIDReused = true }
-        return try await results.countStart(start, of: identity, unlessFinished: false)
+        return StartCount(rawValue: try await results.countStart(start, of: identity, unlessFinished: false))
     }
 
     /// Removes a message's receipt, and returns whether it had one. It waits while the receipt is recent, because that
@@ -111,22 +141,24 @@ struct RedeliveryGate: EngineComponent, Gate {
             let age = clock.now < deadline ? Receipt.confirmationTime : .zero
             let receipt = try await results.takeReceipt(of: identity, olderThan: age)
             guard receipt == .recent else { return receipt == .taken }
-            try? await clock.sleep(for: .milliseconds(50))
+            try? await clock.sleep(for: Self.receiptPollInterval)
         }
     }
 
-    /// Returns the number of this start, or nil if the message no longer belongs to this worker. While the store is
+    /// Counts a start, and returns nil if the message no longer belongs to this worker. While the store is
     /// unavailable, the broker counts, and a task that has ended may run again.
-    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int? {
+    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> StartCount? {
         var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
-            guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
+            guard let results = celery.resultStore else { return .start(await starts.countAtBroker(run)) }
             do {
-                return try await starts.unlessStoreIsDown { try await countStart(run, in: results, isOrphan: isOrphan) }
+                return try await starts.unlessStoreIsDown {
+                    try await countInStore(run, results: results, isOrphan: isOrphan)
+                }
             } catch {
                 guard starts.isStoreTheBroker, !ErrorKind(error).needsOperator else {
                     troubles.note("counting task starts", error, isBypassed: true)
-                    return await starts.countAtBroker(run)
+                    return .start(await starts.countAtBroker(run))
                 }
                 logger.debug("counting starts of \(run.message.id): \(error)")
                 await backoff.sleep(clock)
@@ -138,7 +170,7 @@ struct RedeliveryGate: EngineComponent, Gate {
     /// Returns when everything in the outbox is stored, or after a second.
     private func waitForOutbox() async {
         outbox.flush()
-        for _ in 0..<1000 {
+        for _ in 0..<Self.maxOutboxWaitMilliseconds {
             if outbox.isEmpty, broker.isSettled.load(ordering: .acquiring) { return }
             try? await clock.sleep(for: .milliseconds(1))
         }

@@ -2,6 +2,11 @@ import CeleryProtocol
 
 /// Drops a task if a duplicate is running, or ran while this one was waiting. `Claim` has the rules.
 struct UniqueGate: Gate {
+    /// A duplicate that must wait for another task's claim does so for half of that claim's age, within these limits.
+    private static let claimPollDelays = Duration.milliseconds(250)...Duration.seconds(2)
+    /// How long a duplicate waits for the claim of a Python task that has stored its result.
+    private static let claimEndDelay = Duration.milliseconds(100)
+
     let flow: FlowState
     let keys: FlowKeys
     let followers: DuplicateResults
@@ -25,24 +30,32 @@ struct UniqueGate: Gate {
         // old result.
         guard let key, try await !followers.hasSucceeded(repeat: run) else { return .pass }
 
-        if let formerKey = try await keys.formerClaim(of: run), formerKey != key {
-            let candidate = candidate(run)
-            if let other = try await store.claim(formerKey), other.id != message.id,
-                let verdict = try await verdict(other.decide(candidate, rule), other, run, rule)
-            {
-                return verdict
-            }
+        if let verdict = try await checkFormerClaim(of: run, differingFrom: key, under: rule, in: store) {
+            return verdict
         }
-        return try await acquireClaim(key, for: run, holds, rule, store)
+        return try await acquireClaim(key, for: run, holds: holds, under: rule, in: store)
+    }
+
+    /// Applies the claim that an earlier release may have stored under another key. Returns nil if the run may go on.
+    private func checkFormerClaim(
+        of run: TaskRun,
+        differingFrom key: String,
+        under rule: Uniqueness,
+        in store: any HoldStore
+    ) async throws -> Verdict? {
+        guard let formerKey = try await keys.formerClaim(of: run), formerKey != key else { return nil }
+        let candidate = candidate(run)
+        guard let other = try await store.claim(formerKey), other.id != run.message.id else { return nil }
+        return try await resolveConflict(with: other, as: candidate, run: run, under: rule)
     }
 
     /// Takes the claim under `key`, unless the claim of another task decides that the run must wait or be dropped.
     private func acquireClaim(
         _ key: String,
         for run: TaskRun,
-        _ holds: Holds,
-        _ rule: Uniqueness,
-        _ store: any HoldStore
+        holds: Holds,
+        under rule: Uniqueness,
+        in store: any HoldStore
     ) async throws -> Verdict {
         var own = Claim(id: run.message.id, token: TaskID.make(), state: .running)
         own.queue = run.delivery.lane.queue.name
@@ -61,7 +74,7 @@ struct UniqueGate: Gate {
             let candidate = candidate(run)
             let swap = try await store.startClaim(change, from: expected, watching: watch)
             guard case .found(let other) = swap else { return .pass }
-            if let other, let verdict = try await verdict(other.decide(candidate, rule), other, run, rule) {
+            if let other, let verdict = try await resolveConflict(with: other, as: candidate, run: run, under: rule) {
                 holds.update { state in
                     state.claim = nil
                     state.watch = nil
@@ -83,33 +96,41 @@ struct UniqueGate: Gate {
         )
     }
 
-    /// Carries out the decision about another task's claim. Returns nil if the run should take the claim over.
-    private func verdict(
-        _ decision: Claim.Decision,
-        _ claim: Claim,
-        _ run: TaskRun,
-        _ rule: Uniqueness
+    /// Lets a run wait for another task's claim, or drops it. Returns nil if the run should take the claim over.
+    private func resolveConflict(
+        with claim: Claim,
+        as candidate: Claim.Candidate,
+        run: TaskRun,
+        under rule: Uniqueness
     ) async throws -> Verdict? {
         let mayRun = rule.stage != .period
-        switch decision {
+        switch claim.decide(candidate, rule) {
         case .take: return nil
-        case .wait: return .wait(.inBroker(min(max(claim.age / 2, .milliseconds(250)), .seconds(2))))
+        case .wait:
+            let delay = min(max(claim.age / 2, Self.claimPollDelays.lowerBound), Self.claimPollDelays.upperBound)
+            return .wait(.inBroker(delay))
         case .follow:
             // A Python child stores the result before the claim ends. Its caller may have sent this task after reading
             // it.
-            if run.known.rules.isPython, try await followers.stored(claim.id, run.known)?.succeeded == true {
-                return .wait(.here(.milliseconds(100)))
+            if run.known.rules.isPython, try await followers.hasStoredSuccess(claim.id, of: run.known) {
+                return .wait(.here(Self.claimEndDelay))
             }
-            return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
+            return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, with: run, mayRun: mayRun)
         case .followIfUnfinished:
             if revocations.contains(claim.id) { return nil }
             guard let finalState = try await followers.stored(claim.id, run.known) else {
-                return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
+                return try await followers.follow(
+                    claim.id,
+                    ignoringResult: claim.ignoresResult,
+                    with: run,
+                    mayRun: mayRun
+                )
             }
-            return mayRun || claim.state != .legacy ? nil : try await followers.drop(run, with: finalState)
+            guard !mayRun, claim.state == .legacy else { return nil }
+            return try await followers.drop(run, with: finalState)
         case .copy(let succeeded):
             let end = FollowedEnd(succeeded: succeeded, age: claim.ignoresResult ? HoldLimits.lease : claim.idle)
-            return try await followers.copy(claim.id, end, to: run, mayRun: mayRun)
+            return try await followers.copyResult(of: claim.id, endedAs: end, to: run, mayRun: mayRun)
         }
     }
 }

@@ -7,10 +7,20 @@ import Synchronization
 /// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due and `inspect` finds
 /// them.
 final class DelayedTaskRecord: Sendable {
+    private enum Change: Equatable {
+        /// Lists the task with its due time, in seconds since 1970.
+        case add(dueTime: Double)
+        case remove
+
+        var dueTime: Double? {
+            guard case .add(let dueTime) = self else { return nil }
+            return dueTime
+        }
+    }
+
     private struct State {
-        /// The changes that are not written yet, by task ID. The value is the due time in seconds since 1970, or nil to
-        /// remove the entry.
-        var changes: [String: Double?] = [:]
+        /// The changes that are not written yet, by task ID.
+        var changes: [String: Change] = [:]
         /// The entries for `inspect scheduled` that are not written yet, by queue.
         var descriptions: [String: [ScheduledTaskStore.Entry]] = [:]
         var isWriting = false
@@ -40,19 +50,19 @@ final class DelayedTaskRecord: Sendable {
             let entry = ScheduledTaskStore.Entry(eta: eta, info: info())
             state.withLock { state in
                 // The number of entries is limited, because they pile up during an outage.
-                guard state.descriptions[lane.queue.name]?.count ?? 0 < ScheduledTaskStore.limit else { return }
+                guard state.descriptions[lane.queue.name, default: []].count < ScheduledTaskStore.limit else { return }
                 state.descriptions[lane.queue.name, default: []].append(entry)
             }
         }
-        note(id, due: WallClock.seconds + delay.secondsValue)
+        enqueue(.add(dueTime: WallClock.seconds + delay.secondsValue), for: id)
     }
 
-    func remove(_ id: String) { note(id, due: nil) }
+    func remove(_ id: String) { enqueue(.remove, for: id) }
 
     /// Queues a change, and starts writing unless a write is under way.
-    private func note(_ id: String, due: Double?) {
+    private func enqueue(_ change: Change, for id: String) {
         let startsWriting = state.withLock { state in
-            state.changes[id] = .some(due)
+            state.changes[id] = change
             return !exchange(&state.isWriting, with: true)
         }
         if startsWriting { resources.broker.inBackground(resources.context.clock) { await self.write() } }
@@ -63,9 +73,9 @@ final class DelayedTaskRecord: Sendable {
             let isDraining: @Sendable () -> Bool = { self.resources.broker.isDraining.load(ordering: .relaxed) }
             let descriptions = state.withLock { exchange(&$0.descriptions, with: [:]) }
             await resources.retrier.briefly("listing delayed tasks", until: isDraining) { [self] in
-                let added = changes.compactMapValues { $0 }
+                let added = changes.compactMapValues(\.dueTime)
                 try await store.noteDelays(added, now: WallClock.seconds)
-                try await store.forgetDelays(changes.filter { $0.value == nil }.map(\.key))
+                try await store.forgetDelays(changes.filter { $0.value == .remove }.map(\.key))
                 // A revocation may have come before the entry.
                 try await revocations.keepIfDelayed(added.keys.filter(revocations.contains))
                 for (queue, entries) in descriptions { try await scheduled?.add(entries, to: queue) }
@@ -74,7 +84,7 @@ final class DelayedTaskRecord: Sendable {
     }
 
     /// Removes and returns the queued changes. Returns nil, and ends the writing, if there are none.
-    private func takeChanges() -> [String: Double?]? {
+    private func takeChanges() -> [String: Change]? {
         state.withLock { state in
             state.isWriting = !state.changes.isEmpty
             return state.isWriting ? exchange(&state.changes, with: [:]) : nil

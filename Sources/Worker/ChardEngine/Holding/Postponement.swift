@@ -13,14 +13,12 @@ package final class Postponement: EngineComponent {
     package var listing: DelayedTaskListing { DelayedTaskListing(resources) }
     private let mover: MessageMover
     /// The list of delayed tasks in Redis. Nil without Redis.
-    private let record: DelayedTaskRecord?
+    let record: DelayedTaskRecord?
     /// How many messages from a delay queue are held in memory. They do not count against the prefetch.
     private let heldFromDelayQueue = Atomic<Int>(0)
     private static let maxHeldFromDelayQueue = 500
-    /// The headers of Chard's own that a retry inherits from the attempt before it.
-    private static let headersKeptByRetries = [
-        FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader, TaskContext.originalHeader,
-    ]
+    /// How soon a message that is held in memory notices a shutdown.
+    private static let shutdownPollInterval = Duration.milliseconds(250)
 
     init(_ mover: MessageMover, _ revocations: Revocations) {
         resources = mover.resources
@@ -69,12 +67,12 @@ package final class Postponement: EngineComponent {
             headers[TaskMessage.toldHeader] = true
         }
 
-        let isMoved = await delayInBroker(run, adding: headers, for: wait, isFine: isSoon)
+        let isMoved = await delayInBroker(run, adding: headers, for: wait, isPrecise: isSoon)
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
-            let isInListedBroker =
-                delivery.lane.queue.broadcast == nil && celery.broker.capabilities.contains(.exactDelays)
+            let isShared = delivery.lane.queue.broadcast == nil
+            let isInListedBroker = isShared && celery.broker.capabilities.contains(.exactDelays)
             held.putOff(message.id, eta: eta, info: info, for: hop, isListed: isListed || isInListedBroker)
         }
     }
@@ -87,7 +85,8 @@ package final class Postponement: EngineComponent {
         let deadline = clock.now.advanced(by: wait)
         // A shutdown waits for this message, so the delay ends early when one begins.
         while clock.now < deadline, !broker.isDraining.load(ordering: .relaxed) {
-            try? await clock.sleep(for: min(.nanoseconds(deadline.nanoseconds(since: clock.now)), .milliseconds(250)))
+            let remaining = Duration.nanoseconds(deadline.nanoseconds(since: clock.now))
+            try? await clock.sleep(for: min(remaining, Self.shutdownPollInterval))
         }
         ended()
         await passOn(run)
@@ -104,7 +103,7 @@ package final class Postponement: EngineComponent {
     func noteStart(of message: TaskMessage) { record?.remove(message.id) }
 
     /// Makes sure that a queue's delay queue is consumed, now that it has a message.
-    private func noteDelay(in lane: Lane) {
+    func consumeDelayQueue(of lane: Lane) {
         guard lane.isShared, !celery.broker.capabilities.contains(.exactDelays) else { return }
         if !lane.hasDelays.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
@@ -113,21 +112,21 @@ package final class Postponement: EngineComponent {
     ///
     /// - Parameters:
     ///   - headers: Headers to add to the copy.
-    ///   - isFine: Whether delays of less than a second count.
+    ///   - isPrecise: Whether delays of less than a second count.
     /// - Returns: False if the message was requeued meanwhile.
     @discardableResult
     func delayInBroker(
         _ run: TaskRun,
         adding headers: CeleryMap = [:],
         for wait: Duration,
-        isFine: Bool = false
+        isPrecise: Bool = false
     ) async -> Bool {
         let delivery = run.delivery
         let message = run.message
         await celery.note(message, in: .delayQueue, for: wait)
         // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
         guard delivery.lane.queue.broadcast == nil else {
-            keep(run, for: wait)
+            keepUntilDue(run, for: wait)
             return true
         }
 
@@ -143,17 +142,16 @@ package final class Postponement: EngineComponent {
                 if previousCopy == nil, self.mover.isLeftToBroker(run) { return self.broker.giveBack(delivery) }
 
                 let remaining = Duration.nanoseconds(max(0, deadline.nanoseconds(since: self.clock.now)))
-                let copy =
-                    try previousCopy?.repeated
-                    ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
+                let repeated = previousCopy?.repeated
+                let copy = try repeated ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
                 sent.withLock { $0 = copy }
                 let isPermitted = try await self.publishIfPermitted {
-                    try await self.celery.publish(copy, delay: remaining, isFine: isFine)
+                    try await self.celery.publish(copy, delay: remaining, isFine: isPrecise)
                 }
 
                 isDelayed.store(true, ordering: .relaxed)
-                guard isPermitted else { return self.keep(run, for: remaining) }
-                self.noteDelay(in: delivery.lane)
+                guard isPermitted else { return self.keepUntilDue(run, for: remaining) }
+                self.consumeDelayQueue(of: delivery.lane)
                 self.outbox.append(Outbox.Item(run, .acknowledge))
             }
         }
@@ -161,7 +159,7 @@ package final class Postponement: EngineComponent {
     }
 
     /// Calls `publish`, and returns false if the broker's user has no permission for the delay queues.
-    private func publishIfPermitted(_ publish: () async throws -> Void) async throws -> Bool {
+    func publishIfPermitted(_ publish: () async throws -> Void) async throws -> Bool {
         do {
             try await publish()
             return true
@@ -173,11 +171,11 @@ package final class Postponement: EngineComponent {
     }
 
     /// Keeps a message in memory until its ETA, as Celery does, if the delay queues are not permitted.
-    private func keep(_ run: TaskRun, for wait: Duration) {
+    private func keepUntilDue(_ run: TaskRun, for wait: Duration) {
         let delivery = run.delivery
         guard delivery.frame.origin != .delayQueue else { return broker.giveBack(delivery) }
-        pool.keeps(1, delivery.lane)
-        hold(run, for: wait, rank: .due) { [pool] in pool.keeps(-1, delivery.lane) }
+        pool.changeKeptCount(by: 1, in: delivery.lane)
+        hold(run, for: wait, rank: .due) { [pool] in pool.changeKeptCount(by: -1, in: delivery.lane) }
     }
 
     /// Holds a message in memory, and then returns it to the scheduler.
@@ -204,52 +202,6 @@ package final class Postponement: EngineComponent {
                 pool.runners.push(entry, lane: delivery.lane.index)
                 // In a held-up queue, the message could wait for hours behind tasks with leases, so it is requeued.
                 if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }
-            }
-        }
-    }
-
-    // MARK: Retries
-
-    /// Publishes the next attempt. Returns false if the message was requeued meanwhile.
-    func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
-        await celery.note(run.message, in: .delayQueue, for: delay)
-        let eta = Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)
-        let info = { TaskInfo(context: self.context).kept(run.message) }
-        record?.add(run.message.id, dueIn: delay, eta: eta, info: info(), lane: run.delivery.lane)
-        // The token is new, because an earlier run's retry may have ended, and this run has replaced its state with
-        // RETRY.
-        let token = MessageToken()
-        let operation = "sending the retry of \(run.message.label)"
-        return await retrier.untilDone(run.delivery, isOnlyCopy, operation) { isRepeat in
-            try await self.publishRetry(of: run, after: delay, token: isRepeat ? token.repeated : token)
-        }
-    }
-
-    private func publishRetry(of run: TaskRun, after delay: Duration, token: MessageToken) async throws {
-        let now = Timestamp(microsecondsSince1970: clock.wallTime)
-        let arguments = run.state.withLock { $0.rare.retryArguments }
-        var retry = try run.message.retryDraft(
-            eta: delay > .zero ? now.advanced(by: delay) : nil,
-            args: arguments == nil ? nil : [],
-            kwargs: arguments,
-            ignoreResult: run.ignoresResult
-        )
-        for name in Self.headersKeptByRetries {
-            if let value = run.message.header(name) { retry.headers[name] = value }
-        }
-        retry.headers.merge(run.state.withLock { $0.rare.retryHeaders }) { $1 }
-        retry.headers[TaskMessage.tokenHeader] = token.request
-
-        let queue = run.delivery.lane.queue.name
-        try await SendSpans.during { spans in
-            spans?.begin(&retry, routingKey: queue)
-            let message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
-            // Without the delay queues, the retry is delivered at once and waits in a worker's memory.
-            let isPermitted = try await publishIfPermitted { try await celery.publish(message, delay: delay) }
-            if !isPermitted {
-                try await celery.publish([message])
-            } else if celery.broker.wait(for: delay) > .zero {
-                noteDelay(in: run.delivery.lane)
             }
         }
     }

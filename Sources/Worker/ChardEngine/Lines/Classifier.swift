@@ -23,7 +23,7 @@ struct Classifier: Sendable {
         if fairKey != nil { pool.noteFairness(in: lane) }
         let limit = rules?.concurrency?.limit
         let waitsInWindow = lane.waitsInWindow(line)
-        let perSecond = waitsInWindow ? nil : rate.map { Int(1_000_000_000 / max(1, $0.rate.interval)) + 1 }
+        let perSecond = waitsInWindow ? nil : rate.map(Self.maxStartsPerSecond)
         return try await keys.cost(of: run).map { cost in
             Needs(
                 line,
@@ -37,6 +37,12 @@ struct Classifier: Sendable {
         }
     }
 
+    /// How many tasks a rate limit lets start within one second, counting both of its ends.
+    private static func maxStartsPerSecond(under limit: RateLimits.Limit) -> Int {
+        let nanosecondsPerStart = max(1, limit.rate.interval)
+        return Int(1_000_000_000 / nanosecondsPerStart) + 1
+    }
+
     private func line(of run: TaskRun, rate: RateLimits.Limit?) async throws -> FlowLine? {
         if let rules = run.holds?.rules, rules.isKeyed {
             let line = try await keys.keyedLine(of: run, rules, hasRateLimit: rate != nil)
@@ -45,11 +51,11 @@ struct Classifier: Sendable {
         }
         if let rule = run.holds?.rules.concurrency { return try await keys.line(of: run, rule) }
         guard let rate else { return nil }
-        return rateLine(of: run, rate)
+        return rateLine(of: run, under: rate)
     }
 
     /// The line of a task that has only a rate limit.
-    private func rateLine(of run: TaskRun, _ rate: RateLimits.Limit) -> FlowLine {
+    private func rateLine(of run: TaskRun, under rate: RateLimits.Limit) -> FlowLine {
         // Due tasks have a line of their own, which may always be parked. They would otherwise block other due tasks.
         let delivery = run.delivery
         let parks = run.known.rules.parksForRate

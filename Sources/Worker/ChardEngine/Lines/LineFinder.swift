@@ -4,9 +4,18 @@ import Synchronization
 
 /// Finds the lines in which other workers have parked tasks, and keeps open those whose messages this worker holds.
 final class LineFinder: EngineComponent {
+    /// Whether the broker has the index of lines that replaces Redis.
+    private enum IndexPresence {
+        /// No poll has reached the broker yet.
+        case unknown
+        case present
+        /// The index does not exist, or this worker may not use it.
+        case missing
+    }
+
     private struct State {
         var nextPoll = MonotonicTime(nanoseconds: 0)
-        /// The earliest time at which `lookSoon` may start another poll.
+        /// The earliest time at which `pollEarly` may start another poll.
         var nextEarlyPoll = MonotonicTime(nanoseconds: 0)
         /// The cursor of the store's scan, by queue index.
         var cursors: [Int: Int] = [:]
@@ -14,8 +23,7 @@ final class LineFinder: EngineComponent {
         var lastLines: [Int: MonotonicTime] = [:]
         /// When the closed holding queues are searched next, by queue index.
         var nextSearches: [Int: MonotonicTime] = [:]
-        /// Whether the broker has the index of lines that replaces Redis. Nil until the first poll.
-        var hasIndex: Bool?
+        var index = IndexPresence.unknown
         var hasDeclaredIndex = false
         var polls = 0
         /// How many tasks the queues with rules had started at the last poll.
@@ -33,6 +41,11 @@ final class LineFinder: EngineComponent {
     private static let deniedInterval = Duration.seconds(600)
     /// For this long after a queue had a line, its closed holding queues are searched more often.
     private static let recentLineTime = Duration.seconds(180)
+    /// The time between two searches of a queue's closed holding queues, within `recentLineTime` and after it.
+    private static let recentSearchInterval = Duration.seconds(5)
+    private static let idleSearchInterval = Duration.seconds(60)
+    /// The shortest time between two early polls.
+    private static let earlyPollInterval = Duration.seconds(1)
     /// The listing of parked tasks is refreshed in every third poll, for 20 lines at a time.
     private static let pollsPerRefresh = 3
     private static let linesPerRefresh = 20
@@ -50,7 +63,7 @@ final class LineFinder: EngineComponent {
     private var hasLines: Bool { pool.runners.read { !$0.lines.isEmpty } }
 
     /// Polls the store or the broker for lines. Call it once a second.
-    func look() async throws {
+    func poll() async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
         if let store = flow.store {
             try await pollStore(store, for: lanes)
@@ -66,17 +79,17 @@ final class LineFinder: EngineComponent {
     }
 
     /// Polls at once when a queue gets a consumer, because lines may have formed since the last poll, or be about to.
-    func lookSoon(at lane: Lane) {
+    func pollEarly(for lane: Lane) {
         guard lane.hasFlowRules || lane.hasRateLimits else { return }
         let isDue = state.withLock { state in
             state.busyUntil = clock.now.advanced(by: Self.busyTime)
             guard clock.now >= state.nextEarlyPoll else { return false }
             state.nextPoll = clock.now
-            state.nextEarlyPoll = clock.now.advanced(by: .seconds(1))
+            state.nextEarlyPoll = clock.now.advanced(by: Self.earlyPollInterval)
             return true
         }
         // The background loop reports errors.
-        if isDue { clock.spawn { try? await self.look() } }
+        if isDue { clock.spawn { try? await self.poll() } }
     }
 
     /// Keeps the lines open whose fetched messages this worker holds. Such a message returns to its holding queue if
@@ -89,7 +102,7 @@ final class LineFinder: EngineComponent {
     }
 
     /// Passes a line with parked messages to the scheduler. A partition's messages are returned to its queue instead.
-    private func learn(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane) {
+    private func report(_ line: FlowLine, parkedIn holdingQueue: Int, of lane: Lane) {
         guard !lane.isPartition else { return PartitionLines(resources, flow).returnIfOpen(line, holdingQueue, lane) }
         let key = LineKey(lane: lane.index, line: line)
         pool.runners.send(.found(key, holdingQueue: holdingQueue, lines.facts(of: lane)))
@@ -98,9 +111,10 @@ final class LineFinder: EngineComponent {
     // MARK: With Redis
 
     private func pollStore(_ store: any HoldStore, for lanes: [Lane]) async throws {
-        let known = flow.known
-        // Some hosts bill each command, so a worker that parks nothing looks less often while nothing has been parked.
-        let isActive = wasBusy(lanes.filter { $0.hasFlowRules || $0.hasRateLimits }) || hasLines
+        let known = flow.registeredQueues
+        let wasBusy = updateBusyTime(of: lanes.filter { $0.hasFlowRules || $0.hasRateLimits })
+        // Some hosts bill each command, so a worker that parks nothing polls less often while nothing has been parked.
+        let isActive = wasBusy || hasLines
         guard isActive || !flow.overrides.isEmpty || clock.now >= state.withLock(\.nextPoll) else { return }
 
         let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
@@ -110,17 +124,17 @@ final class LineFinder: EngineComponent {
         try await flow.open(unopened, known: known)
 
         for (lane, count) in zip(lanes, counts) {
-            flow.learn(lane.queue.name)
+            flow.markRegistered(lane.queue.name)
             guard let count, count > 0 else { continue }
             pool.noteLines(in: lane)
-            try await scan(lane, store)
-            try await searchClosed(lane, store)
+            try await scan(lane, in: store)
+            try await reopenClosedHoldingQueues(of: lane, in: store)
         }
     }
 
-    /// Whether these queues have run tasks lately. If so, other workers may hold tasks of them, which they are about to
-    /// park.
-    private func wasBusy(_ lanes: [Lane]) -> Bool {
+    /// Records whether these queues are running tasks, and returns whether they have done so lately. If so, other
+    /// workers may hold tasks of them, which they are about to park.
+    private func updateBusyTime(of lanes: [Lane]) -> Bool {
         let loads = lanes.map { pool.runners.load(lane: $0.index) }
         let starts = loads.reduce(0) { $0 + $1.starts }
         return state.withLock { state in
@@ -133,7 +147,7 @@ final class LineFinder: EngineComponent {
 
     /// Reads one page of a queue's lines. A line that cannot move has a running task, so most lines of a page can move,
     /// however many there are.
-    private func scan(_ lane: Lane, _ store: any HoldStore) async throws {
+    private func scan(_ lane: Lane, in store: any HoldStore) async throws {
         guard pool.runners.read({ $0.dispatch.turns(lane: lane.index) }) < Self.pageSize else { return }
         var cursor = state.withLock { $0.cursors[lane.index] ?? 0 }
         let page = try await store.lines(of: lane.queue.name, from: &cursor, count: Self.pageSize)
@@ -141,26 +155,19 @@ final class LineFinder: EngineComponent {
             state.cursors[lane.index] = cursor
             if !page.isEmpty { state.lastLines[lane.index] = clock.now }
         }
-        for (line, holdingQueue) in page { learn(line, holdingQueue, lane) }
+        for (line, holdingQueue) in page { report(line, parkedIn: holdingQueue, of: lane) }
     }
 
     /// Reopens the closed holding queues that have messages. A fetched message can return to its holding queue after
     /// its line was closed.
-    private func searchClosed(_ lane: Lane, _ store: any HoldStore) async throws {
-        let now = clock.now
+    private func reopenClosedHoldingQueues(of lane: Lane, in store: any HoldStore) async throws {
+        guard beginSearchIfDue(of: lane) else { return }
         let queue = lane.queue.name
-        let isDue = state.withLock { state in
-            guard now >= state.nextSearches[lane.index] ?? now else { return false }
-            let isRecent = state.lastLines[lane.index].map { now < $0.advanced(by: Self.recentLineTime) } ?? true
-            state.nextSearches[lane.index] = now.advanced(by: .seconds(isRecent ? 5 : 60))
-            state.lastLines[lane.index] = state.lastLines[lane.index] ?? now
-            return true
-        }
-        guard isDue, let closed = try await store.closedHoldingQueues(of: queue), !closed.isEmpty else { return }
+        guard let closed = try await store.closedHoldingQueues(of: queue), !closed.isEmpty else { return }
 
         clock.spawn { [self] in
             do {
-                for number in closed where try await flow.holdingQueues.count(number, of: queue) ?? 0 > 0 {
+                for number in closed where try await flow.hasMessages(inHoldingQueue: number, of: queue) {
                     try await store.parked(in: number, .stray(number), of: queue, isHeld: false)
                 }
             } catch {
@@ -169,30 +176,39 @@ final class LineFinder: EngineComponent {
         }
     }
 
+    /// Returns whether a search of a queue's closed holding queues is due, and if so schedules the one after it.
+    private func beginSearchIfDue(of lane: Lane) -> Bool {
+        let now = clock.now
+        return state.withLock { state in
+            if let next = state.nextSearches[lane.index], now < next { return false }
+            // A queue counts as having had a line at its first search.
+            let lastLine = state.lastLines[lane.index] ?? now
+            state.lastLines[lane.index] = lastLine
+            let isRecent = now < lastLine.advanced(by: Self.recentLineTime)
+            let interval = isRecent ? Self.recentSearchInterval : Self.idleSearchInterval
+            state.nextSearches[lane.index] = now.advanced(by: interval)
+            return true
+        }
+    }
+
     // MARK: Without Redis
 
     private func pollIndex(for lanes: [Lane]) async throws {
         let hasLimits = lines.permits.rates.mayApply(in: lanes)
-        let (hasIndex, isDeclared, next) = state.withLock { ($0.hasIndex, $0.hasDeclaredIndex, $0.nextPoll) }
-        guard broker.connection.problem == nil, hasLimits || hasIndex != false,
-            hasLines || clock.now >= next
-        else { return }
+        let (index, isDeclared, nextPoll) = state.withLock { ($0.index, $0.hasDeclaredIndex, $0.nextPoll) }
+        guard broker.connection.problem == nil, hasLimits || index != .missing else { return }
+        guard hasLines || clock.now >= nextPoll else { return }
         state.withLock { $0.nextPoll = clock.now.advanced(by: Self.idleInterval) }
 
         do {
-            // Most workers have no rate limit, and need no connection for this.
-            let exists = hasLimits || hasIndex == true ? true : try await flow.index.exists()
-            state.withLock { $0.hasIndex = exists }
-            guard exists else { return }
-            let isAvailable = try await flow.index.refresh(creating: hasLimits && !isDeclared)
-            state.withLock { state in
-                state.hasIndex = isAvailable
-                state.hasDeclaredIndex = isAvailable
-            }
+            // Most workers have no rate limit, and need no connection to find that there is no index.
+            let needsCheck = !hasLimits && index != .present
+            if needsCheck, try await !flow.index.exists() { return state.withLock { $0.index = .missing } }
+            try await refreshIndex(creating: hasLimits && !isDeclared)
         } catch let error as BrokerError where error.kind == .denied {
             // Without the permission, no worker of this user parks anything.
             state.withLock { state in
-                state.hasIndex = false
+                state.index = .missing
                 state.nextPoll = clock.now.advanced(by: Self.deniedInterval)
             }
             return
@@ -201,16 +217,25 @@ final class LineFinder: EngineComponent {
         for lane in lanes where !lane.isPartition { try await readIndex(for: lane) }
     }
 
+    private func refreshIndex(creating: Bool) async throws {
+        // If the refresh fails, the next poll tries it again.
+        state.withLock { $0.index = .present }
+        let isAvailable = try await flow.index.refresh(creating: creating)
+        state.withLock { state in
+            state.index = isAvailable ? .present : .missing
+            state.hasDeclaredIndex = isAvailable
+        }
+    }
+
     /// Passes on the indexed lines of a queue that have parked messages, unless the scheduler knows of them.
     private func readIndex(for lane: Lane) async throws {
         var cursor = 0
         for (line, number) in flow.index.lines(of: lane.queue.name, from: &cursor, count: .max) {
             pool.noteLines(in: lane)
             let key = LineKey(lane: lane.index, line: line)
-            guard pool.runners.read({ $0.lines[key]?.isParked != true }) else { continue }
-            if try await flow.holdingQueues.count(number, of: lane.queue.name) ?? 0 > 0 {
-                learn(line, number, lane)
-            }
+            let isKnown = pool.runners.read { $0.lines[key]?.isParked ?? false }
+            guard !isKnown, try await flow.hasMessages(inHoldingQueue: number, of: lane.queue.name) else { continue }
+            report(line, parkedIn: number, of: lane)
         }
     }
 

@@ -15,7 +15,7 @@ final class Parking: EngineComponent {
         var run: TaskRun
         var key: LineKey
         /// Whether the copy is marked as announced to monitors.
-        var isTold = false
+        var isAnnounced = false
         /// The copy that was last published. Nil before the first attempt.
         var copy: BrokerMessage?
 
@@ -39,6 +39,11 @@ final class Parking: EngineComponent {
     }
 
     private static let batchSize = 500
+    /// For how long a task that beat watches is recorded as parked, which is 90 days.
+    private static let watchRecordLifetime = Duration.seconds(90 * 86_400)
+    private static let assignmentTimeout = Duration.seconds(2)
+    /// A line may have been closed if its messages have taken this long to arrive since its assignment.
+    private static let maxArrivalTime = HoldLimits.openAfterArrival * 0.9
     private static let maxCachedAssignments = 10_000
     /// An assignment is used again for this long, which is well within the time that the line stays open.
     private static let assignmentTime = HoldLimits.openAfterArrival / 2
@@ -68,14 +73,14 @@ final class Parking: EngineComponent {
     }
 
     private func parkBacklog() async {
-        while case let batch = nextBatch(), !batch.isEmpty {
-            let byQueue = OrderedDictionary(grouping: await messages(of: batch), by: \.key.lane)
+        while case let batch = takeBatch(), !batch.isEmpty {
+            let byQueue = OrderedDictionary(grouping: await applyGates(to: batch), by: \.key.lane)
             for (index, messages) in byQueue { await park(messages, in: pool.lanes[index]) }
             broker.movingCount.subtract(batch.count, ordering: .releasing)
         }
     }
 
-    private func nextBatch() -> [(entry: PriorityDispatch.Entry, key: LineKey)] {
+    private func takeBatch() -> [(entry: PriorityDispatch.Entry, key: LineKey)] {
         backlog.withLock { backlog in
             let batch = Array(backlog.entries.prefix(Self.batchSize))
             backlog.entries.removeFirst(batch.count)
@@ -84,28 +89,37 @@ final class Parking: EngineComponent {
         }
     }
 
-    /// The messages of a batch that no gate stops. A partition's messages have already passed the gates in their slot.
-    private func messages(of batch: [(entry: PriorityDispatch.Entry, key: LineKey)]) async -> [Message] {
+    /// Passes a batch through the gates, and returns the messages that none of them has stopped.
+    private func applyGates(to batch: [(entry: PriorityDispatch.Entry, key: LineKey)]) async -> [Message] {
         var messages: [Message] = []
         for (entry, key) in batch {
-            let dropsDuplicates = !key.line.isPause && key.line.keyed?.isOnlyFair != true
             guard let run = intake.slotlessRun(of: entry, lane: key.lane) else {
                 broker.giveBack(Delivery(entry, lane: pool.lanes[key.lane]))
-                pool.runners.send(.parked(key, count: 1, holdingQueue: nil))
+                reportNotParked(in: key)
                 continue
             }
-            if run.delivery.lane.isPartition ? true : await intake.mayMove(run, dropsDuplicates: dropsDuplicates) {
+            if await passGates(run, into: key.line) {
                 messages.append(Message(entry: entry, run: run, key: key))
             } else {
-                pool.runners.send(.parked(key, count: 1, holdingQueue: nil))
+                reportNotParked(in: key)
             }
         }
         return messages
     }
 
+    private func passGates(_ run: TaskRun, into line: FlowLine) async -> Bool {
+        // A partition's messages have already passed the gates in their slot.
+        if run.delivery.lane.isPartition { return true }
+        let isOnlyFair = line.keyed?.isOnlyFair ?? false
+        return await intake.prepareMove(of: run, dropsDuplicates: !line.isPause && !isOnlyFair)
+    }
+
+    /// Reports to the scheduler that one of a line's messages has left this worker without being parked.
+    private func reportNotParked(in key: LineKey) { pool.runners.send(.parked(key, count: 1, holdingQueue: nil)) }
+
     /// Parks the messages of one queue, and retries until each is parked, kept in memory or requeued.
     private func park(_ messages: [Message], in lane: Lane) async {
-        var remaining = messages.map(announced)[...]
+        var remaining = messages.map(announce)[...]
         var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
         while !remaining.isEmpty {
             let retries = await intake.parts.mover.attemptMove(of: remaining.count, in: lane) { granted in
@@ -126,7 +140,7 @@ final class Parking: EngineComponent {
             if item.delivery.isCurrent {
                 current.append(item)
             } else {
-                pool.runners.send(.parked(item.key, count: 1, holdingQueue: nil))
+                reportNotParked(in: item.key)
             }
         }
         guard !current.isEmpty else { return [] }
@@ -160,7 +174,7 @@ final class Parking: EngineComponent {
         for (index, token) in await resources.tokens.tokens(ofMoved: unsent.map(\.run)).enumerated() {
             let item = unsent[index]
             let queue = item.delivery.lane.queue
-            await celery.note(item.run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
+            await celery.note(item.run.message, in: .holdingQueue, for: Self.watchRecordLifetime)
             var copy = try item.copy?.repeated ?? firstCopy(of: item, token: token)
             copy.routingKey = ParkedMessage.holdingQueue(assigned[item.key]?.holdingQueue ?? 0, of: queue.name)
             sent[index].copy = copy
@@ -172,7 +186,7 @@ final class Parking: EngineComponent {
         let failed = Set(failures.map(\.index))
         let confirmed = sent.indices.filter { !failed.contains($0) }.map { sent[$0] }
         for (key, messages) in OrderedDictionary(grouping: confirmed, by: \.key) {
-            if let assignment = assigned[key] { await acknowledge(messages, key, assignment) }
+            if let assignment = assigned[key] { await acknowledge(messages, of: key, parkedUnder: assignment) }
         }
         outbox.flush()
 
@@ -186,16 +200,19 @@ final class Parking: EngineComponent {
         var headers = item.run.waitingHeaders(clock)
         headers[ParkedMessage.lineHeader] = .string(item.key.line.text)
         headers[ParkedMessage.turnHeader] = .null
-        if item.isTold { headers[TaskMessage.toldHeader] = true }
+        if item.isAnnounced { headers[TaskMessage.toldHeader] = true }
         return try item.run.copy(at: context, adding: headers, token: token, mayExpire: false)
     }
 
     /// Sends `task-received` for a message, because monitors would otherwise not see it until it starts.
-    private func announced(_ item: Message) -> Message {
+    private func announce(_ item: Message) -> Message {
         let message = item.run.message
         var item = item
-        item.isTold = events.isEnabled && item.run.known.rules.sendsEvents && message.retries == 0 && !message.isTold
-        if item.isTold, !item.delivery.isAnnounced { events.received(message, from: item.delivery.lane.queue.name) }
+        let isNewToMonitors = message.retries == 0 && !message.isTold
+        item.isAnnounced = events.isEnabled && item.run.known.rules.sendsEvents && isNewToMonitors
+        if item.isAnnounced, !item.delivery.isAnnounced {
+            events.received(message, from: item.delivery.lane.queue.name)
+        }
         return item
     }
 
@@ -207,7 +224,8 @@ final class Parking: EngineComponent {
             return cached
         }
 
-        let holdingQueue = try await withTimeout(.seconds(2), "asking for a holding queue", clock: clock) { [flow] in
+        let operation = "asking for a holding queue"
+        let holdingQueue = try await withTimeout(Self.assignmentTimeout, operation, clock: clock) { [flow] in
             try await flow.lines.holdingQueue(of: key.line, in: queue)
         }
         let assignment = Assignment(holdingQueue: holdingQueue, time: now)
@@ -219,9 +237,9 @@ final class Parking: EngineComponent {
     }
 
     /// Acknowledges and lists the messages whose copies are in the holding queue, and notifies the scheduler.
-    private func acknowledge(_ messages: [Message], _ key: LineKey, _ assignment: Assignment) async {
-        if clock.now >= assignment.time.advanced(by: HoldLimits.openAfterArrival * 0.9) {
-            await reopen(key, assignment.holdingQueue)
+    private func acknowledge(_ messages: [Message], of key: LineKey, parkedUnder assignment: Assignment) async {
+        if clock.now >= assignment.time.advanced(by: Self.maxArrivalTime) {
+            await reopen(key, holdingQueue: assignment.holdingQueue)
         }
         let info = TaskInfo(context: context)
         for item in messages {
@@ -234,7 +252,7 @@ final class Parking: EngineComponent {
 
     /// Opens a line that may have been closed while its messages were on their way. If this fails, the search of closed
     /// holding queues finds the messages.
-    private func reopen(_ key: LineKey, _ holdingQueue: Int) async {
+    private func reopen(_ key: LineKey, holdingQueue: Int) async {
         let queue = pool.lanes[key.lane].queue.name
         await retrier.briefly("recording parked tasks") { [flow] in
             try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: false)

@@ -12,11 +12,11 @@ struct PartitionHeads: Sendable {
     }
 
     /// Rechecks the heads that have expired, or were revoked or paused. Call it once a second.
-    func look() async {
+    func recheck() async {
         let gates = intake.parts.gates
         for (entry, queueIndex) in runners.read(\.partitionHeads) {
             guard let run = intake.slotlessRun(of: entry, lane: queueIndex) else { continue }
-            let verdict = await intake.verdict(of: [gates.admission, gates.pause], run)
+            let verdict = await intake.check(run, against: [gates.admission, gates.pause])
             if !verdict.isPass { runners.send(.reconsider(lane: queueIndex)) }
         }
     }

@@ -69,7 +69,7 @@ struct Permits: Sendable {
         slotRequest.isFirst = request.isFirst || request.key.line != slots
         // No other worker can start the messages that wait here, so workers take turns instead of queues.
         if !lane.mayPark { slotRequest.contender = flow.worker }
-        return await take(slotRequest, &permit)
+        return await requestSlot(slotRequest, for: &permit)
     }
 
     /// The time until a pause ends, or nil if it is over. A pause without an end is lifted by a change of the rules.
@@ -87,17 +87,13 @@ struct Permits: Sendable {
     /// - Returns: Nil if the permit has the charge that it needs.
     func charge(_ cost: Int?, of line: FlowLine, _ rules: FlowRules, _ permit: inout Permit) async -> Refusal? {
         guard let scope = line.keyed?.throttle, let rule = rules.throttle, let store = flow.store else { return nil }
-        var expected = 1
-        if case .fixed(let cost) = rule.cost { expected = cost }
+        // The cost of a parked message is a guess, which is corrected when the message has been fetched.
+        let expected = if case .fixed(let fixed) = rule.cost { fixed } else { 1 }
         var request = ThrottleRequest(scope, rule.rates, cost: cost ?? expected)
         // The request reserves room, so that cheaper tasks cannot pass a costly one forever.
         request.reservesRoom = cost != nil
 
-        if let budget = permit.budget, budget.charge.cost == cost,
-            clock.now < budget.time.advanced(by: Self.maxChargeAge)
-        {
-            return nil
-        }
+        if let budget = permit.budget, budget.charge.cost == cost, isFresh(budget) { return nil }
 
         // The old charge is dropped even if the request fails, because it may have been refunded. Refunding it twice
         // could exceed the rate.
@@ -109,14 +105,16 @@ struct Permits: Sendable {
             }
             return nil
         } catch {
-            return failed(error)
+            return reportFailure(error)
         }
     }
 
-    private func take(_ request: SlotRequest, _ permit: inout Permit) async -> Refusal? {
+    private func isFresh(_ budget: Permit.Budget) -> Bool { clock.now < budget.time.advanced(by: Self.maxChargeAge) }
+
+    private func requestSlot(_ request: SlotRequest, for permit: inout Permit) async -> Refusal? {
         guard let store = flow.store else { return nil }
         let start = clock.now
-        let known = flow.known
+        let known = flow.registeredQueues
         do {
             switch try await store.take(request) {
             case .taken:
@@ -125,7 +123,7 @@ struct Permits: Sendable {
                 return nil
             case .unknown:
                 try await flow.open([request.queue], known: known)
-                return await take(request, &permit)
+                return await requestSlot(request, for: &permit)
             case .behind(let holdingQueue): return .behind(holdingQueue: holdingQueue)
             case .full: return .full(request.line)
             case .recovering: return .retry(after: Self.retryDelay)
@@ -133,11 +131,12 @@ struct Permits: Sendable {
         } catch {
             // The request may have taken effect.
             permit.slot = Holds.Slot(token: request.token, line: request.line)
-            return failed(error)
+            return reportFailure(error)
         }
     }
 
-    private func failed(_ error: any Error) -> Refusal {
+    /// Reports a failed request to the store, and returns a denial that asks again soon.
+    private func reportFailure(_ error: any Error) -> Refusal {
         troubles.note("checking whether a task with a limit can start", error)
         return .retry(after: Self.retryDelay)
     }

@@ -41,14 +41,15 @@ final class SchedulerDriver: Sendable {
             broker.inBackground(clock) { [self] in
                 lines.add(.fetched(fetch, await lines.result(of: fetch)), to: pool.lanes[fetch.key.lane])
             }
-        case .count(let fetch, let strangers): broker.inBackground(clock) { await self.count(fetch, strangers) }
+        case .count(let fetch, let strangers):
+            broker.inBackground(clock) { await self.reportIfEmpty(fetch, strangers: strangers) }
         case .close(let key, let holdingQueue, let isShared):
             lines.listing.keep(newest: 0, of: key)
-            broker.inBackground(clock) { await self.close(key, holdingQueue, isShared: isShared) }
+            broker.inBackground(clock) { await self.close(key, holdingQueue: holdingQueue, isShared: isShared) }
         case .free(let slot, let queueIndex):
             slot.fate.isFreed.store(true, ordering: .releasing)
             broker.inBackground(clock) { await self.free(slot, in: self.pool.lanes[queueIndex]) }
-        case .changePrefetch(let count, let queueIndex): pool.keeps(count, pool.lanes[queueIndex])
+        case .changePrefetch(let count, let queueIndex): pool.changeKeptCount(by: count, in: pool.lanes[queueIndex])
         case .changeHeld(let count, let inWindow, let queueIndex):
             pool.heldCount.add(count, ordering: .relaxed)
             pool.lanes[queueIndex].rateLimitedCount.add(inWindow, ordering: .relaxed)
@@ -82,7 +83,7 @@ final class SchedulerDriver: Sendable {
     }
 
     /// Reports a line as empty if it has fetched more messages of other lines in a row than its holding queue has.
-    private func count(_ fetch: Scheduler.Fetch, _ strangers: Int) async {
+    private func reportIfEmpty(_ fetch: Scheduler.Fetch, strangers: Int) async {
         let queue = pool.lanes[fetch.key.lane].queue.name
         guard let count = try? await flow.holdingQueues.count(fetch.holdingQueue, of: queue), strangers > count else {
             return
@@ -91,13 +92,12 @@ final class SchedulerDriver: Sendable {
     }
 
     /// Closes an empty line in the store, and opens it again if its holding queue has messages after all.
-    private func close(_ key: LineKey, _ holdingQueue: Int, isShared: Bool) async {
+    private func close(_ key: LineKey, holdingQueue: Int, isShared: Bool) async {
         let queue = pool.lanes[key.lane].queue.name
         do {
             // A message may have arrived just before the line was closed. A later message opens the line again itself.
-            guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared,
-                try await flow.holdingQueues.count(holdingQueue, of: queue) ?? 0 > 0
-            else { return }
+            guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared else { return }
+            guard try await flow.hasMessages(inHoldingQueue: holdingQueue, of: queue) else { return }
             try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: false)
         } catch {
             lines.permits.troubles.note("closing a holding queue", error, isBypassed: true)

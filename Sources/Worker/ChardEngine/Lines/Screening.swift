@@ -24,14 +24,14 @@ package struct Screening: Sendable {
     func run() async {
         while let batch = pool.runners.change({ $0.nextBatch() }) {
             var findings: [Scheduler.Finding] = []
-            for entry in batch.entries { findings.append(await finding(of: entry, in: batch)) }
+            for entry in batch.entries { findings.append(await screen(entry, in: batch)) }
             pool.runners.send(.screened(batch, findings, intake.parts.lines.facts(of: pool.lanes[batch.queueIndex])))
         }
         if pool.runners.read(\.nextScreening) != nil { intake.parts.broker.waker.wake() }
     }
 
     /// Screens one message. Errors are ignored, because the gates see the message again when it has a slot.
-    private func finding(of entry: PriorityDispatch.Entry, in batch: Scheduler.Batch) async -> Scheduler.Finding {
+    private func screen(_ entry: PriorityDispatch.Entry, in batch: Scheduler.Batch) async -> Scheduler.Finding {
         guard let run = intake.slotlessRun(of: entry, lane: batch.queueIndex) else { return Scheduler.Finding() }
         var finding = Scheduler.Finding(message: run.message.isCheapToKeep(with: entry) ? run.message : nil)
         let gates = intake.parts.gates
@@ -40,7 +40,7 @@ package struct Screening: Sendable {
 
         if gates.admission.applies(to: run), !gates.admission.check(run).isPass {
             finding.isTurnedAway = true
-        } else if gates.pause.applies(to: run), case .wait(.inLine(let needs, _))? = try? await gates.pause.check(run) {
+        } else if gates.pause.applies(to: run), let needs = await needsOfPause(run) {
             finding.needs = needs
         } else if gates.debounce.applies(to: run) {
             finding.isTurnedAway = true
@@ -53,5 +53,11 @@ package struct Screening: Sendable {
         events.announce(run)
         finding.isAnnounced = run.state.withLock(\.passed.isAnnounced)
         return finding
+    }
+
+    /// The needs that make a message wait for the end of a pause. Nil if no pause holds it, or the check has failed.
+    private func needsOfPause(_ run: TaskRun) async -> Needs? {
+        guard case .wait(.inLine(let needs, _))? = try? await intake.parts.gates.pause.check(run) else { return nil }
+        return needs
     }
 }

@@ -5,6 +5,8 @@ import Synchronization
 /// Returns a queue's parked and delayed tasks to the queue when its last Chard worker stops. Celery's workers then find
 /// them, and so does an autoscaler that reads the queue's length.
 package struct WaitingTaskReturn: EngineComponent {
+    private static let statusTimeout = Duration.seconds(3)
+
     package let resources: EngineResources
     private let flow: FlowState
 
@@ -18,9 +20,11 @@ package struct WaitingTaskReturn: EngineComponent {
     package func run() async {
         for lane in pool.lanes.all {
             do {
-                try await run(in: lane)
+                try await returnTasks(of: lane)
             } catch {
-                if !Task.isCancelled { logger.warning("\(failureText(lane, error)); the next Chard worker runs them") }
+                if !Task.isCancelled {
+                    logger.warning("\(failureText(error, in: lane)); the next Chard worker runs them")
+                }
             }
         }
     }
@@ -34,21 +38,21 @@ package struct WaitingTaskReturn: EngineComponent {
         // Until the cancellation has taken effect, this worker's own consumer would look like another worker's.
         await broker.waitForCancellations()
         if !isQuiet() {
-            await run(in: lane, repeatingWhile: isWanted)
+            await returnTasks(of: lane, repeatingWhile: isWanted)
             guard await broker.changes.wait(until: { isQuiet() || !isWanted() }) else { return }
         }
-        await run(in: lane, repeatingWhile: isWanted)
+        await returnTasks(of: lane, repeatingWhile: isWanted)
     }
 
-    private func run(in lane: Lane, repeatingWhile isWanted: () -> Bool) async {
+    private func returnTasks(of lane: Lane, repeatingWhile isWanted: () -> Bool) async {
         var backoff = Backoff()
         var hasFailed = false
         while isWanted(), !Task.isCancelled {
             do {
-                return try await run(in: lane)
+                return try await returnTasks(of: lane)
             } catch {
                 if !hasFailed, !Task.isCancelled {
-                    logger.warning("\(failureText(lane, error)); retrying until it works")
+                    logger.warning("\(failureText(error, in: lane)); retrying until it works")
                 }
                 hasFailed = true
                 await backoff.sleep(clock)
@@ -56,36 +60,42 @@ package struct WaitingTaskReturn: EngineComponent {
         }
     }
 
-    private func failureText(_ lane: Lane, _ error: any Error) -> String {
+    private func failureText(_ error: any Error, in lane: Lane) -> String {
         "cannot return the waiting tasks to queue \(lane.queue.name): \(error)"
     }
 
-    private func run(in lane: Lane) async throws {
+    private func returnTasks(of lane: Lane) async throws {
         guard lane.queue.broadcast == nil, !lane.isPartition else { return }
         var count = 0
         defer {
             if count > 0 { logger.notice("returned \(count.counted("waiting task")) to queue \(lane.queue.name)") }
         }
-        try await restore(lane, &count)
+        try await restore(lane, count: &count)
     }
 
     /// Moves the messages of the holding queues, the turn queue and the delay queue back, and adds them to `count`.
-    private func restore(_ lane: Lane, _ count: inout Int) async throws {
+    private func restore(_ lane: Lane, count: inout Int) async throws {
         let queue = lane.queue.name
-        let hasDelays = celery.broker.capabilities.contains(.exactDelays)
-        guard hasDelays || lane.takesTurns.load(ordering: .relaxed), let status = try await statusIfLast(queue) else {
-            return
-        }
+        // A broker with exact delays keeps delayed tasks itself, and has no turn queue.
+        let hasExactDelays = celery.broker.capabilities.contains(.exactDelays)
+        guard hasExactDelays || lane.takesTurns.load(ordering: .relaxed) else { return }
+        guard let status = try await statusIfLast(queue) else { return }
 
-        var sources = hasDelays || status.messages == 0 ? [] : [ParkedMessage.turns(of: queue)]
-        if lane.hasLines.load(ordering: .relaxed) { sources = try await flow.holdingQueues.sources(of: queue) }
+        var sources: [String] = []
+        if lane.hasLines.load(ordering: .relaxed) {
+            sources = try await flow.holdingQueues.sources(of: queue)
+        } else if !hasExactDelays, status.messages != 0 {
+            sources = [ParkedMessage.turns(of: queue)]
+        }
         // Where messages go to the front, those that are moved last start first.
-        for source in hasDelays ? sources : sources.reversed() {
-            try await repeatWhileLast(queue, &count) { try await flow.holdingQueues.restore(from: source, to: queue) }
+        for source in hasExactDelays ? sources : sources.reversed() {
+            try await repeatWhileLast(queue, count: &count) {
+                try await flow.holdingQueues.restore(from: source, to: queue)
+            }
         }
 
-        guard hasDelays else { return }
-        try await repeatWhileLast(queue, &count) {
+        guard hasExactDelays else { return }
+        try await repeatWhileLast(queue, count: &count) {
             try await celery.publisher.perform { (queues) throws(BrokerError) in
                 try (queues as? any QueueRestoring)?.restoreDelayed(of: queue) ?? 0
             }
@@ -94,7 +104,7 @@ package struct WaitingTaskReturn: EngineComponent {
 
     /// Repeats `step` until it moves nothing, or another Chard worker consumes the queue, which would only move the
     /// messages out again.
-    private func repeatWhileLast(_ queue: String, _ count: inout Int, _ step: () async throws -> Int) async throws {
+    private func repeatWhileLast(_ queue: String, count: inout Int, _ step: () async throws -> Int) async throws {
         while !Task.isCancelled, case let moved = try await step(), moved > 0 {
             count += moved
             guard try await statusIfLast(queue) != nil else { return }
@@ -105,7 +115,7 @@ package struct WaitingTaskReturn: EngineComponent {
     private func statusIfLast(_ queue: String) async throws -> QueueStatus? {
         // Only Chard's workers consume the turn queue.
         let name = celery.broker.capabilities.contains(.celeryConsumers) ? ParkedMessage.turns(of: queue) : queue
-        let status = try await celery.publisher.status(of: name, timeout: .seconds(3))
+        let status = try await celery.publisher.status(of: name, timeout: Self.statusTimeout)
         guard let status else { return QueueStatus(messages: 0, consumers: 0) }
         return status.consumers > 0 ? nil : status
     }

@@ -6,27 +6,22 @@ import Synchronization
 extension PythonPool {
     /// Measures each process that runs tasks. In the pools without children, both roles share the main process.
     package func measureChildren() -> [MemoryPolicy.Child] {
-        let all = state.withLock { state in
-            let children = PythonRole.taskRoles.flatMap { state[$0].children }
-            return children.compactMap { child -> (pid: Int32, child: PythonChildGroup.Child)? in
-                guard !child.isKilled, let pid = child.fork.pid else { return nil }
-                return (pid, child)
+        let processes = state.withLock { state in
+            state.taskChildren.reduce(into: [Int32: [PythonChildGroup.Child]]()) { processes, child in
+                guard !child.isKilled, let pid = child.fork.pid else { return }
+                processes[pid, default: []].append(child)
             }
         }
-        return Dictionary(grouping: all) { $0.pid }.map { pid, roles in
-            MemoryPolicy.Child(
-                pid: pid,
-                growth: roles[0].child.initialSize.map { max(0, ProcessTree.anonymousBytes(of: pid) - $0) } ?? 0,
-                isBusy: roles.contains { !$0.child.jobs.isEmpty }
-            )
+        return processes.map { pid, children in
+            let growth = children[0].initialSize.map { max(0, ProcessTree.anonymousBytes(of: pid) - $0) }
+            return MemoryPolicy.Child(pid: pid, growth: growth ?? 0, isBusy: children.contains { !$0.jobs.isEmpty })
         }
     }
 
     /// The memory of a child that has just become ready. If its process ID has not been reported yet, it is still about
     /// as large as its parent.
-    func initialSize(of id: Int, _ role: PythonRole) -> Int? {
-        let child = state.withLock { state in state[role].children.first { $0.id == id } }
-        guard let child else { return nil }
+    func initialSize(of id: Int, role: PythonRole) -> Int? {
+        guard let child = state.withLock({ $0[role].child(withID: id) }) else { return nil }
         return child.fork.pid.map(ProcessTree.anonymousBytes)
             ?? child.main.loader.server.pid.map(ProcessTree.ownAnonymousBytes)
     }
@@ -34,16 +29,7 @@ extension PythonPool {
     /// Kills the child with its subprocesses. Returns false if it has exited, or was idle and has taken a task since.
     package func killForMemory(_ victim: MemoryPolicy.Child, limit: Int) -> Bool {
         let size = ProcessTree.anonymousBytes(of: victim.pid)
-        let forks = state.withLock { state -> [Fork] in
-            let locations = PythonRole.taskRoles.flatMap { role in
-                state[role].children.indices.filter { state[role].children[$0].fork.pid == victim.pid }
-                    .map { (role: role, position: $0) }
-            }
-            let children = locations.map { state[$0.role].children[$0.position] }
-            guard victim.isBusy || children.allSatisfy(\.jobs.isEmpty) else { return [] }
-            for (role, position) in locations { state[role].children[position].isKilled = true }
-            return children.map(\.fork)
-        }
+        let forks = state.withLock { $0.markAsKilled(victim) }
         guard let first = forks.first else { return false }
 
         for fork in forks { fork.blameMemory(used: size, limit: limit) }
@@ -66,5 +52,21 @@ extension PythonPool {
         if !group.isKilledAsWhole { return "the kernel kills only the largest process here, not the whole container" }
         if group.canSwap { return "the container may swap, so it can continue at its limit" }
         return group.memoryUsage == nil ? "the cgroup's memory.stat cannot be read" : nil
+    }
+}
+
+extension PythonPool.State {
+    /// Marks the children in the victim's process as killed, and returns them. It marks none if the victim was idle and
+    /// has taken a task since.
+    fileprivate mutating func markAsKilled(_ victim: MemoryPolicy.Child) -> [Fork] {
+        let children = taskChildren.filter { $0.fork.pid == victim.pid }
+        guard victim.isBusy || children.allSatisfy(\.jobs.isEmpty) else { return [] }
+
+        for role in PythonRole.taskRoles {
+            for child in children {
+                if let position = self[role].position(of: child.id) { self[role].children[position].isKilled = true }
+            }
+        }
+        return children.map(\.fork)
     }
 }

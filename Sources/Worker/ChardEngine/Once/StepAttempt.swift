@@ -14,6 +14,10 @@ final class StepAttempt: Sendable {
     }
 
     private static let renewalInterval = Duration.seconds(3)
+    /// The range to which the time is limited for which a step is remembered.
+    private static let lifetimes = Duration.milliseconds(1)...Duration.seconds(1_000_000_000)
+    /// How often a request is repeated after a lost connection.
+    private static let maxRepeats = 3
     /// The seconds between the attempts to store a step's result.
     private static let finishRetryDelays = [0.1, 0.5, 1, 2, 4, 8]
 
@@ -30,7 +34,7 @@ final class StepAttempt: Sendable {
         guard PoolMembership.current == nil else {
             throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")
         }
-        let lifetime = min(max(lifetime, .milliseconds(1)), .seconds(1_000_000_000))
+        let lifetime = min(max(lifetime, Self.lifetimes.lowerBound), Self.lifetimes.upperBound)
         var step = OnceStep(name: name, token: TaskID.make(), lifetime: lifetime)
         taskOwner = StepOwner(header: context.message.header)
         step.owner = taskOwner.within(scope)
@@ -63,11 +67,7 @@ final class StepAttempt: Sendable {
 
         switch stepState {
         case .inDoubt(let token): state.withLock { $0.doubtedToken = token }
-        case .mayRun:
-            let renewal = Task { [ledger, step] in
-                while (try? await Task.sleep(for: Self.renewalInterval)) != nil { try? await ledger.renew(step) }
-            }
-            state.withLock { $0.renewal = renewal }
+        case .mayRun: startRenewing()
         case .done, .isRunning: break
         }
         return stepState
@@ -111,7 +111,7 @@ final class StepAttempt: Sendable {
     /// Repeats a request whose connection was lost, so that it survives a restart of Redis like one that is sent a
     /// moment later.
     private func repeatingIfLost<Value>(_ request: () async throws -> Value) async throws -> Value {
-        for _ in 0..<3 {
+        for _ in 0..<Self.maxRepeats {
             do {
                 return try await request()
             } catch RedisError.lost {
@@ -121,18 +121,12 @@ final class StepAttempt: Sendable {
         return try await request()
     }
 
-    private func stopRenewing() { state.withLock { $0.renewal.take() }?.cancel() }
-}
-
-extension TaskServices {
-    /// Stores the owner of a task that has failed. An operator may retry it in the monitor, which does not know its
-    /// headers.
-    func rememberOwner(of run: TaskRun, after outcome: Outcome) {
-        guard !outcome.isSuccess, outcome.retryDelay == nil, !outcome.returnsMessage, let results else { return }
-        let owner = StepOwner(header: run.message.header)
-        guard !owner.headers.isEmpty else { return }
-        clock.spawn {
-            try? await results.onceLedger.remember(owner, ofTask: run.message.id, for: OnceStep.defaultLifetime)
+    private func startRenewing() {
+        let renewal = Task { [ledger, step] in
+            while (try? await Task.sleep(for: Self.renewalInterval)) != nil { try? await ledger.renew(step) }
         }
+        state.withLock { $0.renewal = renewal }
     }
+
+    private func stopRenewing() { state.withLock { $0.renewal.take() }?.cancel() }
 }

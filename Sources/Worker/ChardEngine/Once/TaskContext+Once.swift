@@ -4,6 +4,16 @@ import ChardStores
 extension TaskContext {
     /// The steps that the calling code is inside of, outermost first.
     @TaskLocal static var enclosingSteps: [String] = []
+    /// How often a call checks on a step that another run is working on.
+    private static let stepPollInterval = Duration.milliseconds(200)
+
+    /// The code of a step that may call `once` again, or write to a session.
+    private enum StepPart: String {
+        case work, check
+
+        /// The entry in `enclosingSteps`. The identities of stored writes are made from it, so it must not change.
+        func entry(forStep name: String) -> String { "\(rawValue) \(name)" }
+    }
 
     /// Runs a step that must take effect once, such as a payment, and returns its first result from then on: in
     /// retries, in starts after a crash, and in other tasks that name the same step.
@@ -39,7 +49,7 @@ extension TaskContext {
         doubtOn: (any Error) -> Bool = { _ in false }
     ) async throws -> Answer {
         let enclosing = Self.enclosingSteps
-        guard !enclosing.contains("work \(name)") else {
+        guard !enclosing.contains(StepPart.work.entry(forStep: name)) else {
             throw OnceError.notAvailable("the step \(name) would wait for itself; give the inner step another name")
         }
 
@@ -48,18 +58,18 @@ extension TaskContext {
         while true {
             switch try await attempt.begin(hadNoEffect: exchange(&hadNoEffect, with: false)) {
             case .done(let bytes): return try Self.decode(bytes, of: name)
-            case .isRunning: try await Task.sleep(for: .milliseconds(200))
+            case .isRunning: try await Task.sleep(for: Self.stepPollInterval)
             case .inDoubt:
                 guard let inDoubt else { throw OnceError.inDoubt(name) }
-                let checked = try await Self.$enclosingSteps.withValue(enclosing + ["check \(name)"]) {
-                    try await inDoubt()
-                }
-                if let checked { return try await Self.finish(attempt, name, checked) }
+                let steps = enclosing + [StepPart.check.entry(forStep: name)]
+                let checked = try await Self.$enclosingSteps.withValue(steps) { try await inDoubt() }
+                if let checked { return try await Self.finish(attempt, step: name, with: checked) }
                 hadNoEffect = true
             case .mayRun:
+                let steps = enclosing + [StepPart.work.entry(forStep: name)]
                 let result: Answer
                 do {
-                    result = try await Self.$enclosingSteps.withValue(enclosing + ["work \(name)"]) { try await work() }
+                    result = try await Self.$enclosingSteps.withValue(steps) { try await work() }
                 } catch {
                     if isCancelled || error is CancellationError || doubtOn(error) {
                         await attempt.doubt(cause: "\(type(of: error))")
@@ -68,7 +78,7 @@ extension TaskContext {
                     }
                     throw error
                 }
-                return try await Self.finish(attempt, name, result)
+                return try await Self.finish(attempt, step: name, with: result)
             }
         }
     }
@@ -112,8 +122,8 @@ extension TaskContext {
     /// the step.
     private static func finish<Answer: Codable>(
         _ attempt: StepAttempt,
-        _ name: String,
-        _ value: Answer
+        step name: String,
+        with value: Answer
     ) async throws -> Answer {
         let bytes: [UInt8]
         do {

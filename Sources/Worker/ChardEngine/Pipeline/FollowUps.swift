@@ -3,10 +3,14 @@ import Logging
 
 /// The first step of a settlement: publishes what a run triggers, and waits for the broker's confirms.
 final class FollowUps: EngineComponent {
+    /// A shorter pause of a throttle is not logged.
+    private static let minLoggedPause = Duration.seconds(60)
+
     private let services: TaskServices
     private let runners: TaskRunners
     private let postponement: Postponement
     var resources: EngineResources { services.resources }
+    private var starts: StartCounter { StartCounter(context: context) }
 
     init(_ services: TaskServices, _ runners: TaskRunners, _ postponement: Postponement) {
         self.services = services
@@ -26,7 +30,7 @@ final class FollowUps: EngineComponent {
         }
         guard report.record == nil else {
             if report.outcome.retryDelay != nil {
-                await pool.runners.uncancelled { await StartCounter(context: self.context).markRetried(run) }
+                await pool.runners.uncancelled { await self.starts.markRetried(run) }
             }
             return (report, SettlementPlan(report, of: run, broker: celery.broker.capabilities))
         }
@@ -48,7 +52,7 @@ final class FollowUps: EngineComponent {
         let throttle = run.holds?.current.throttle
         let scopes = [throttle, run.waitsInPlace(resources) ? KeyedLine.delay(ofTask: run.message.id) : nil]
         guard let store = celery.holdStore else { return }
-        if let scope = throttle, time >= .seconds(60) {
+        if let scope = throttle, time >= Self.minLoggedPause {
             logger.notice(
                 "Task \(run.message.label) pauses its key of the throttle \(scope.name) for \(time.settingText)"
             )
@@ -81,7 +85,7 @@ final class FollowUps: EngineComponent {
                 guard await self.postponement.sendRetry(of: run, after: delay, isOnlyCopy: isOnlyCopy) else {
                     return false
                 }
-                await StartCounter(context: self.context).markRetried(run)
+                await self.starts.markRetried(run)
                 return true
             }
         }

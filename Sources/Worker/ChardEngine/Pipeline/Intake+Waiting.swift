@@ -53,22 +53,23 @@ extension Intake {
         guard let run = slotlessRun(of: entry, lane: queueIndex) else {
             return parts.pool.runners.push(entry, lane: queueIndex)
         }
-        let verdict = await verdict(of: parts.gates.withoutSlot, run)
+        let verdict = await check(run, against: parts.gates.withoutSlot)
         guard verdict.isPass else { return await parts.verdicts.handle(run, verdict) }
         run.state.withLock { $0.passed.isDebounced = true }
         reschedule([run])
     }
 
-    /// Applies the gates that a message must pass before it is copied. Returns false if one of them has stopped it.
+    /// Applies the gates that a message must pass before it is copied, and releases what it holds. Returns false if a
+    /// gate has stopped the message.
     ///
     /// - Parameter dropsDuplicates: Whether to drop the message now if it is a duplicate, instead of letting it wait
     ///   for a limit.
-    func mayMove(_ run: TaskRun, dropsDuplicates: Bool = false) async -> Bool {
+    func prepareMove(of run: TaskRun, dropsDuplicates: Bool = false) async -> Bool {
         // A copy is signed again, so a replay must not be copied. Revocations are checked because the next worker may
         // not know of them.
-        var verdict = await verdict(of: parts.gates.replay, run)
+        var verdict = await check(run, against: parts.gates.replay)
         if verdict.isPass, case .refuse(let refusal) = parts.gates.admission.check(run) { verdict = .refuse(refusal) }
-        if verdict.isPass, dropsDuplicates { verdict = await self.verdict(of: [parts.gates.unique], run) }
+        if verdict.isPass, dropsDuplicates { verdict = await check(run, against: [parts.gates.unique]) }
         guard verdict.isPass else {
             await parts.verdicts.handle(run, verdict)
             return false
@@ -88,7 +89,7 @@ extension Intake {
                 parts.pool.runners.push(entry, lane: queueIndex)
                 continue
             }
-            if await mayMove(run) { runs.append(run) }
+            if await prepareMove(of: run) { runs.append(run) }
         }
         reschedule(await parts.mover.move(runs, toTurnQueue: false))
     }

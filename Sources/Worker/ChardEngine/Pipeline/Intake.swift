@@ -8,6 +8,11 @@ import Synchronization
 /// A message passes the gates, runs and is settled, or a gate's verdict sends it to `VerdictHandler`. Both ways end in
 /// `HoldReleaser.release`.
 package final class Intake: WorkerComponent {
+    /// How long a message waits after a gate has thrown.
+    private static let gateRetryDelay = Duration.milliseconds(500)
+    /// How many messages one call of `announceWaiting` handles. The runners are blocked during that call.
+    private static let maxAnnouncements = 200
+
     package let context: WorkerContext
     let parts: Parts
 
@@ -41,12 +46,14 @@ package final class Intake: WorkerComponent {
         in task: RunnerTask,
         before next: RunnerPool.Next
     ) async {
-        await handle(entry, lane: queueIndex, in: task)
-        while !task.hasMoved, let (entry, queueIndex) = next() { await handle(entry, lane: queueIndex, in: task) }
+        await handleEntry(entry, lane: queueIndex, in: task)
+        while !task.hasMoved, let (entry, queueIndex) = next() {
+            await handleEntry(entry, lane: queueIndex, in: task)
+        }
     }
 
     /// Decodes a delivery, applies the gates, runs its task and settles it.
-    private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
+    private func handleEntry(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
         task.current = nil
         if entry.rank == .turn { return await handleTurn(entry, lane: index, in: task) }
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
@@ -59,7 +66,7 @@ package final class Intake: WorkerComponent {
         } catch {
             let lacksKey = error.envelopeFault == .cipher(isTemporary: true)
             if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
-                return await handle(entry, lane: index, in: task)
+                return await handleEntry(entry, lane: index, in: task)
             }
             return await parts.verdicts.handle(delivery, nil, refusal: .undecodable(error))
         }
@@ -89,7 +96,7 @@ package final class Intake: WorkerComponent {
             if let start = request.contest?.start {
                 entry.contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start))
             }
-            return await handle(entry, lane: queueIndex, in: task)
+            return await handleEntry(entry, lane: queueIndex, in: task)
         }
         if let contest = request.contest { parts.pool.runners.charge(contest, lane: queueIndex) }
         parts.pool.runners.finished(lane: queueIndex)
@@ -107,7 +114,7 @@ package final class Intake: WorkerComponent {
     @inline(never)
     private func passGates(_ run: TaskRun, in task: RunnerTask) async -> Bool {
         run.pause()
-        let verdict = await verdict(of: parts.gates.entry, run)
+        let verdict = await check(run, against: parts.gates.entry)
         guard case .pass = verdict else {
             await parts.verdicts.handle(run, verdict)
             return false
@@ -116,7 +123,7 @@ package final class Intake: WorkerComponent {
 
         if parts.gates.start.contains(where: { $0.applies(to: run) }) {
             let mayStart = await parts.pool.runners.uncancelled { [self] in
-                let verdict = await self.verdict(of: parts.gates.start, run)
+                let verdict = await self.check(run, against: parts.gates.start)
                 if case .pass = verdict { return true }
                 await parts.verdicts.handle(run, verdict)
                 return false
@@ -129,15 +136,16 @@ package final class Intake: WorkerComponent {
         return true
     }
 
-    /// The first verdict of these gates that is not `pass`. If a gate throws, the message is checked again shortly.
-    func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
+    /// Applies gates in order, and returns the first verdict that is not `pass`. If a gate throws, the message is
+    /// checked again shortly.
+    func check(_ run: TaskRun, against gates: [any Gate]) async -> Verdict {
         for gate in gates where gate.applies(to: run) {
             do {
                 let verdict = try await gate.check(run)
                 guard case .pass = verdict else { return verdict }
             } catch {
                 celery.troubles.note("checking whether \(run.message.label) can start", error)
-                return .wait(.here(.milliseconds(500)))
+                return .wait(.here(Self.gateRetryDelay))
             }
         }
         return .pass
@@ -163,12 +171,11 @@ package final class Intake: WorkerComponent {
     /// Emits `task-received` for messages that have waited briefly for a slot. Most never wait, and are announced when
     /// they start.
     package func announceWaiting() {
-        // The runners are blocked during this call, so it handles a limited number of messages.
-        parts.pool.runners.announceWaiting(limit: 200) { entry, queueIndex in
+        parts.pool.runners.announceWaiting(limit: Self.maxAnnouncements) { entry, queueIndex in
             let delivery = Delivery(entry, lane: parts.pool.lanes[queueIndex])
             guard let message = try? context.decode(delivery) else { return }
             if message.isCheapToKeep(with: entry) { entry.message = message }
-            guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
+            guard let task = delivery.lane.task(named: message.task), task.rules.sendsEvents else { return }
             guard message.isNewToMonitors else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
         }

@@ -11,6 +11,14 @@ import Synchronization
 struct MessageMover: EngineComponent {
     private typealias Move = (run: TaskRun, copy: BrokerMessage)
 
+    /// The result of publishing some copies once.
+    private struct AttemptResult {
+        /// The errors of the moves that have failed, by the index of the move.
+        var failures: [Int: BrokerError] = [:]
+        /// The runs that a shutdown leaves to the broker.
+        var unsent: [TaskRun] = []
+    }
+
     let resources: EngineResources
     let holdingQueues: BrokerHoldingQueues
     let window = MoveWindow()
@@ -55,17 +63,24 @@ struct MessageMover: EngineComponent {
             }
         }
 
+        return unmoved + (await publishUntilConfirmed(pending, toTurnQueue: toTurnQueue))
+    }
+
+    /// Returns the runs whose copies were rejected or not sent.
+    private func publishUntilConfirmed(_ moves: [Move], toTurnQueue: Bool) async -> [TaskRun] {
+        var pending = moves
+        var unmoved: [TaskRun] = []
         var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
         var isFirstAttempt = true
         while let lane = pending.first?.run.delivery.lane {
-            let (failures, unsent) = await attempt(pending, in: lane, toTurnQueue: toTurnQueue)
-            unmoved += unsent
-            if let error = failures.values.first { troubles.note("moving tasks", error, isBypassed: true) }
+            let result = await publishOnce(pending, in: lane, toTurnQueue: toTurnQueue)
+            unmoved += result.unsent
+            if let error = result.failures.values.first { troubles.note("moving tasks", error, isBypassed: true) }
 
             // Only a rejected first attempt proves that no copy has arrived, so all other failures are retried.
             var retries: [Move] = []
-            for (index, error) in failures.sorted(by: { $0.key < $1.key }) {
-                let move = pending[index]
+            for (index, move) in pending.enumerated() {
+                guard let error = result.failures[index] else { continue }
                 if isFirstAttempt, error.isRefusal || error.kind == .rejected {
                     unmoved.append(move.run)
                 } else {
@@ -91,14 +106,9 @@ struct MessageMover: EngineComponent {
         return copy
     }
 
-    /// Publishes each copy once, and acknowledges the originals of those that have arrived. The failures are by index.
-    private func attempt(
-        _ moves: [Move],
-        in lane: Lane,
-        toTurnQueue: Bool
-    ) async -> (failures: [Int: BrokerError], unsent: [TaskRun]) {
-        var failures: [Int: BrokerError] = [:]
-        var unsent: [TaskRun] = []
+    /// Publishes each copy once, and acknowledges the originals of those that have arrived.
+    private func publishOnce(_ moves: [Move], in lane: Lane, toTurnQueue: Bool) async -> AttemptResult {
+        var result = AttemptResult()
         var remaining = moves.indices[...]
         while !remaining.isEmpty {
             await attemptMove(of: remaining.count, in: lane) { granted in
@@ -106,22 +116,20 @@ struct MessageMover: EngineComponent {
                 // The broker has requeued the messages of a channel that was closed during the wait.
                 for index in remaining.prefix(granted) where moves[index].run.delivery.isCurrent {
                     let run = moves[index].run
-                    if isLeftToBroker(run) { unsent.append(run) } else { indices.append(index) }
+                    if isLeftToBroker(run) { result.unsent.append(run) } else { indices.append(index) }
                 }
                 remaining = remaining.dropFirst(granted)
                 guard !indices.isEmpty else { return }
 
-                let errors = await publish(
-                    indices.map { moves[$0].copy },
-                    declaringLike: toTurnQueue ? lane.queue : nil
-                )
+                let copies = indices.map { moves[$0].copy }
+                let errors = await publish(copies, declaringLike: toTurnQueue ? lane.queue : nil)
                 for (position, index) in indices.enumerated() {
-                    failures[index] = errors[position]
+                    result.failures[index] = errors[position]
                     if errors[position] == nil { outbox.append(Outbox.Item(moves[index].run, .acknowledge)) }
                 }
             }
         }
-        return (failures, unsent)
+        return result
     }
 
     /// Publishes copies, and returns the failures by index.

@@ -11,6 +11,9 @@ import Synchronization
 final class MessageTokens: WorkerComponent {
     /// How long the shared store is not used after a failure, so that its outage delays no tasks.
     private static let outageDelay = Duration.seconds(5)
+    private static let forgetRetryDelay = Duration.milliseconds(250)
+    /// How often a recent name is looked up again.
+    private static let namePollInterval = Duration.milliseconds(50)
 
     let context: WorkerContext
     /// Whether workers must find duplicates, because the broker does not.
@@ -50,7 +53,7 @@ final class MessageTokens: WorkerComponent {
 
     /// The token of a run's message, and the key under which its copies compete. Nil if the message has no token.
     private func claimant(_ run: TaskRun) async -> (token: MessageToken, key: String)? {
-        if run.ownToken == nil, run.resendToken == nil { await findFormerName(of: run) }
+        if run.ownToken == nil, run.resendToken == nil { await restoreAssignedName(of: run) }
         guard var token = run.resendToken ?? token(of: run) else { return nil }
         if run.isRepeat { token.isRepeat = true }
         // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
@@ -73,7 +76,7 @@ final class MessageTokens: WorkerComponent {
     func tokens(causedBy run: TaskRun) async -> SendTokens {
         guard run.known.rules.delivery != .atMostOnce else { return SendTokens() }
         if needsClaims, run.ownToken == nil, run.mayRepeat {
-            await findFormerName(of: run)
+            await restoreAssignedName(of: run)
             // The store may have been unavailable to the earlier delivery.
             guard token(of: run) != nil else { return SendTokens().resending }
         }
@@ -99,7 +102,7 @@ final class MessageTokens: WorkerComponent {
         var names: [(key: String, name: String)] = []
         for run in runs where needsClaims && run.ownToken == nil && run.delivery.lane.queue.broadcast == nil {
             guard !run.state.withLock({ exchange(&$0.isNameRecorded, with: true) }) else { continue }
-            await findFormerName(of: run)
+            await restoreAssignedName(of: run)
 
             let key = key(of: run)
             let name = run.state.withLock(\.passed.assignedName) ?? MessageToken(assigning: nil).name
@@ -116,7 +119,7 @@ final class MessageTokens: WorkerComponent {
         await withStore { [names] in
             try await $0.assign(names)
         } or: {
-            $0.assign(names, now: now)
+            $0.assign(names, now: millisecondsSince1970)
         }
     }
 
@@ -125,13 +128,13 @@ final class MessageTokens: WorkerComponent {
     private func forgetShared(_ name: String, of key: String) async {
         let deadline = clock.now.advanced(by: Receipt.confirmationTime)
         while let shared, (try? await shared.forget(name, of: key)) == nil, clock.now < deadline {
-            guard (try? await clock.sleep(for: .milliseconds(250))) != nil else { return }
+            guard (try? await clock.sleep(for: Self.forgetRetryDelay)) != nil else { return }
         }
     }
 
-    /// Looks up the name that an earlier delivery of the message was given. It waits while the name is recent, because
+    /// Gives a run the name that an earlier delivery of its message was given. It waits while the name is recent, because
     /// it may then be that of an identical message, whose worker is about to remove it.
-    private func findFormerName(of run: TaskRun) async {
+    private func restoreAssignedName(of run: TaskRun) async {
         guard run.isRepeat, run.state.withLock(\.passed.assignedName) == nil else { return }
         let key = key(of: run)
         let deadline = clock.now.advanced(by: Receipt.confirmationTime)
@@ -140,17 +143,16 @@ final class MessageTokens: WorkerComponent {
             let lookup = await withStore {
                 try await $0.takeName(of: key, olderThan: age)
             } or: {
-                $0.takeName(of: key, olderThan: age, now: now)
+                $0.takeName(of: key, olderThan: age, now: millisecondsSince1970)
             }
             if case .taken(let name) = lookup { run.state.withLock { $0.passed.assignedName = name } }
-            guard lookup == .recent, (try? await clock.sleep(for: .milliseconds(50))) != nil else { return }
+            guard lookup == .recent, (try? await clock.sleep(for: Self.namePollInterval)) != nil else { return }
         }
     }
 
     // MARK: The store
 
-    /// Milliseconds since 1970.
-    private var now: Int { Int(clock.wallTime / 1000) }
+    private var millisecondsSince1970: Int { Int(clock.wallTime / 1000) }
 
     /// Sends `request` to the shared store, or applies `fallback` to the local table if that store is unavailable.
     private func withStore<Value: Sendable>(

@@ -23,20 +23,29 @@ struct RefusalHandler: EngineComponent {
             }
         }
         if let python {
-            guard await python.refuse(refusal, delivery) else { return }
+            guard await python.record(refusal, of: delivery) else { return }
         }
         var document = resultDocument(for: refusal)
         if let run {
-            guard await runs.release.settle(run, as: disposition(of: run, refusal, document)) else { return }
+            guard await runs.release.settle(run, as: disposition(of: run, for: refusal, document: document)) else {
+                return
+            }
         }
 
         if case .nothing = plan.storing { document = nil }
-        if python?.stores(refusal, delivery) == true {
+        if let python, python.holdsState(for: refusal, of: delivery) {
             plan.report = nil
             document = nil
         }
         let item = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
-        _ = await results.write(plan, document, item, delivery, refusal.message, isFirst: false)
+        _ = await results.deliver(
+            document,
+            under: plan,
+            then: item,
+            delivery: delivery,
+            message: refusal.message,
+            isFirst: false
+        )
     }
 
     /// Reports a rejection to the metrics, the log, the audit log and monitors.
@@ -54,11 +63,8 @@ struct RefusalHandler: EngineComponent {
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
         if isError, let python { isLoggedByApp = await python.host.logError(line) }
         if !isLoggedByApp {
-            logger.log(
-                level: isError ? .error : .info,
-                "\(line)",
-                metadata: refusal.message.flatMap { log.details($0) }
-            )
+            let level: Logger.Level = isError ? .error : .info
+            logger.log(level: level, "\(line)", metadata: refusal.message.flatMap { log.details($0) })
         }
 
         if refusal.isUntrusted {
@@ -81,8 +87,8 @@ struct RefusalHandler: EngineComponent {
 
     private func disposition(
         of run: TaskRun,
-        _ refusal: Admission.Refusal,
-        _ document: ResultDocument?
+        for refusal: Admission.Refusal,
+        document: ResultDocument?
     ) -> HoldReleaser.Disposition {
         // A dropped duplicate has no state of its own, and its followers follow the original.
         guard let document else { return refusal.isUntrusted ? .discarded : .dropped }

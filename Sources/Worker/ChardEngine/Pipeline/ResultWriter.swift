@@ -28,7 +28,7 @@ final class ResultWriter: EngineComponent {
     }
 
     /// Puts the result and the acknowledgement of a run for which `isBatched` is true into the outbox.
-    func writeSuccess(_ result: [UInt8], _ report: RunReport, of run: TaskRun) {
+    func writeSuccess(_ result: [UInt8], report: RunReport, of run: TaskRun) {
         let item = Outbox.Item(run, SettlementPlan.Answer(run.known.rules.delivery), hasReceipt: !run.ignoresResult)
         if result.isEmpty {
             outbox.append(item)
@@ -49,9 +49,10 @@ final class ResultWriter: EngineComponent {
     /// Completes the settlement of a run.
     ///
     /// - Returns: False if the message no longer belongs to this worker.
-    func write(_ plan: SettlementPlan, _ outcome: Outcome, of run: TaskRun) async -> Bool {
+    func write(_ plan: SettlementPlan, after outcome: Outcome, of run: TaskRun) async -> Bool {
         let isOnlyCopy = run.known.rules.delivery == .atMostOnce
-        if outcome.returnsMessage, !outcome.isCrash, !isOnlyCopy || plan.answer == .requeue {
+        let isRedelivered = outcome.returnsMessage && (!isOnlyCopy || plan.answer == .requeue)
+        if isRedelivered, !outcome.isCrash {
             await pool.runners.uncancelled { await StartCounter(context: self.context).uncount(run) }
         }
         if let hold = run.delivery.hold, !hold.isWaiting { return await leases.settled(hold, run, outcome, plan) }
@@ -65,18 +66,25 @@ final class ResultWriter: EngineComponent {
             await pool.runners.uncancelled { try? await results.addReceipt(of: run.identity) }
         }
         let document = services.documents.document(plan, run)
-        return await write(plan, document, item, run.delivery, run.message, isFirst: isFirst(run))
+        return await deliver(
+            document,
+            under: plan,
+            then: item,
+            delivery: run.delivery,
+            message: run.message,
+            isFirst: isFirst(run)
+        )
     }
 
     /// Delivers a state through the workflow, an RPC reply or the outbox, and then puts `item` into the outbox.
     ///
     /// - Returns: False if the message was requeued meanwhile.
-    func write(
-        _ plan: SettlementPlan,
+    func deliver(
         _ document: ResultDocument?,
-        _ item: Outbox.Item,
-        _ delivery: Delivery,
-        _ message: TaskMessage?,
+        under plan: SettlementPlan,
+        then item: Outbox.Item,
+        delivery: Delivery,
+        message: TaskMessage?,
         isFirst: Bool
     ) async -> Bool {
         let isOnlyCopy = plan.answer == .none
@@ -106,9 +114,11 @@ final class ResultWriter: EngineComponent {
     /// behind the prefetched messages. Returns false if the message must be requeued after all.
     private func restartInPlace(_ delivery: Delivery) -> Bool {
         let lane = delivery.lane
-        guard lane.isPartition, delivery.isCurrent, !broker.isDraining.load(ordering: .relaxed), !pool.isHeldUp(lane),
-            resources.embedding?.hasOneMessage != true
-        else { return false }
+        guard lane.isPartition, delivery.isCurrent else { return false }
+        guard !broker.isDraining.load(ordering: .relaxed), !pool.isHeldUp(lane) else { return false }
+        // An engine with a single message has no order to keep.
+        if let embedding = resources.embedding, embedding.hasOneMessage { return false }
+
         pool.runners.push(delivery.redelivery, lane: lane.index)
         return true
     }

@@ -78,12 +78,12 @@ struct Retrier: Sendable {
 
     private func lendSlot(of delivery: Delivery) {
         pool.runners.finished(lane: delivery.lane.index)
-        pool.keeps(1, delivery.lane)
+        pool.changeKeptCount(by: 1, in: delivery.lane)
     }
 
     private func reclaimSlot(of delivery: Delivery) {
         pool.runners.resumed(lane: delivery.lane.index)
-        pool.keeps(-1, delivery.lane)
+        pool.changeKeptCount(by: -1, in: delivery.lane)
     }
 }
 

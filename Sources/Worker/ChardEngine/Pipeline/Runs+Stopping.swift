@@ -30,6 +30,16 @@ extension Runs {
         takeBackSlot(of: run)
     }
 
+    /// Lets another task start in a run's slot. A settled run keeps its slot, which may already have been freed.
+    func lendSlotUnlessSettled(of run: TaskRun) {
+        let isLent = run.state.withLock { state in
+            guard !state.isSettled else { return false }
+            state.hasLentSlot = true
+            return true
+        }
+        if isLent { pool.lendSlot(of: run.delivery.lane) }
+    }
+
     /// Takes back the slot that a run has lent. Call it before the run's slot is freed, or that slot would be freed
     /// twice.
     func takeBackSlot(of run: TaskRun) {
@@ -38,6 +48,10 @@ extension Runs {
 }
 
 extension TaskRun {
+    /// Why the run was stopped from outside, or nil if it was not.
+    @inline(__always)
+    var stopReason: Stop? { state.withLock { $0.stop } }
+
     /// Whether a partition, a limit or a claim keeps another task waiting for this one.
     var excludesOthers: Bool {
         if delivery.lane.isPartition { return true }

@@ -36,9 +36,9 @@ extension Settlement {
     /// - Parameter elapsed: How long the task has run, in nanoseconds.
     func checkTimeLimits(of run: TaskRun, elapsed: Int64) {
         if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
-            exceedHardLimit(run, hard)
+            exceedHardLimit(hard, of: run)
         } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds {
-            guard run.state.withLock({ $0.stop == nil }) else { return exceedLimit(ofStopped: run, isHard: false) }
+            guard run.stopReason == nil else { return exceedLimit(ofStopped: run, isHard: false) }
             logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
             run.stop(.softTimeLimit)
         }
@@ -48,34 +48,28 @@ extension Settlement {
         (run.process as? PythonJob)?.exceedLimit(isHard: isHard)
     }
 
-    private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
+    private func exceedHardLimit(_ limit: Duration, of run: TaskRun) {
         guard run.state.withLock({ !$0.isSettled }) else { return exceedLimit(ofStopped: run, isHard: true) }
-        let hint =
-            run.known.rules.pool == .processes
-            ? "" : "; the task was cancelled, but its thread stays busy until it returns"
         // Celery logs this line itself for a Python task.
         if !run.known.rules.isPython {
+            let keepsThread = run.known.rules.pool != .processes
+            let hint = keepsThread ? "; the task was cancelled, but its thread stays busy until it returns" : ""
             logger.error("Hard time limit (\(limit.secondsText)s) exceeded for \(run.message.label)\(hint)")
         }
 
         let outcome = Outcome.failed(.timeLimitExceeded(limit.secondsValue), traceback: "")
         guard run.process is PythonJob else { return end(run, .hardTimeLimit, as: outcome) }
-        // A Python task's stack is read before the kill. The empty stack marks that an earlier check is reading it.
-        let isFirst = run.state.withLock { state in
-            defer { state.rare.stackAtLimit = state.rare.stackAtLimit ?? TaskStack() }
-            return state.rare.stackAtLimit == nil
-        }
-        guard isFirst else { return }
+        // A Python task's stack is read before the kill.
+        guard run.beginReadingStackAtLimit() else { return }
         Task { [self] in
-            let stack = await run.stack()
-            run.state.withLock { $0.rare.stackAtLimit = stack }
+            await run.readStackAtLimit()
             end(run, .hardTimeLimit, as: outcome)
         }
     }
 
     /// Cancels or reports the running tasks when the broker connection is lost. The broker redelivers their messages.
     package func connectionLost() {
-        let runs = active.filter { $0.delivery.hold?.isHeld != true }
+        let runs = active.filter { !$0.hasLease }
         guard !runs.isEmpty else { return }
         if context.configuration.worker.cancelOnConnectionLoss {
             for run in runs where run.known.rules.delivery == .atLeastOnce { end(run, .connectionLost, as: .cancelled) }
@@ -91,7 +85,7 @@ extension Settlement {
 
     /// Releases the leases of runs that have ignored a stop.
     package func handBackLeases() {
-        for run in active where run.delivery.hold?.isHeld == true { end(run, .shutdown, as: .interrupted) }
+        for run in active where run.hasLease { end(run, .shutdown, as: .interrupted) }
     }
 
     /// Call it when the worker exits while runs are still active, so that their starts do not count as crashes.
@@ -101,5 +95,24 @@ extension Settlement {
                 group.addTask { await StartCounter(context: self.context).uncount(run) }
             }
         }
+    }
+}
+
+extension TaskRun {
+    /// Whether the run holds a lease, so that it does not depend on its message.
+    fileprivate var hasLease: Bool { delivery.hold?.isHeld ?? false }
+
+    /// Marks the stack as being read, by storing an empty one. Returns false if an earlier check has done so.
+    fileprivate func beginReadingStackAtLimit() -> Bool {
+        state.withLock { state in
+            guard state.rare.stackAtLimit == nil else { return false }
+            state.rare.stackAtLimit = TaskStack()
+            return true
+        }
+    }
+
+    fileprivate func readStackAtLimit() async {
+        let stack = await stack()
+        state.withLock { $0.rare.stackAtLimit = stack }
     }
 }

@@ -21,15 +21,15 @@ package final class Settlement: EngineComponent {
     /// Settles a run whose code has stopped, unless it was settled from outside before.
     func settle(_ run: TaskRun, _ report: RunReport) async {
         guard run.claimSettlement() else { return runs.codeStopped(of: run) }
-        if !settleSimpleSuccess(run, report) { await carryOut(report, of: run, isCodeRunning: false) }
+        if !settleSimpleSuccess(report, of: run) { await carryOut(report, of: run, isCodeRunning: false) }
         runs.finish(run)
     }
 
     /// The fast path, for a success that has no step to wait for. Returns false for all other runs.
-    private func settleSimpleSuccess(_ run: TaskRun, _ report: RunReport) -> Bool {
+    private func settleSimpleSuccess(_ report: RunReport, of run: TaskRun) -> Bool {
         guard case .succeeded(let result) = report.outcome, results.isBatched(report, of: run) else { return false }
         reporter.ended(run, report)
-        results.writeSuccess(result, report, of: run)
+        results.writeSuccess(result, report: report, of: run)
         reporter.stored(run, report)
         if run.known.rules.delivery != .atLeastOnce { run.markFinal() }
         return true
@@ -42,7 +42,9 @@ package final class Settlement: EngineComponent {
         if isCodeRunning { await runs.release.markStopping(run) }
         if let throttled = Throttled(initialReport.outcome) {
             await followUps.pauseThrottle(of: run, for: throttled.delay)
-            if run.waitsInPlace(resources) { return await keepMessage(of: run, initialReport, for: throttled.delay) }
+            if run.waitsInPlace(resources) {
+                return await keepMessage(of: run, after: initialReport, for: throttled.delay)
+            }
         }
 
         guard let (report, plan) = await followUps.publishCanvas(after: initialReport, of: run) else { return }
@@ -62,14 +64,14 @@ package final class Settlement: EngineComponent {
         }
 
         guard await runs.release.settle(run, after: report, plan) else { return }
-        guard await results.write(plan, report.outcome, of: run) else { return }
+        guard await results.write(plan, after: report.outcome, of: run) else { return }
         if !waitsForCode { reporter.stored(run, report) }
         if !report.outcome.returnsMessage { run.markFinal() }
     }
 
     /// Keeps a throttled task's message at the front of its partition. Monitors see a retry, but nothing is published
     /// or acknowledged.
-    private func keepMessage(of run: TaskRun, _ report: RunReport, for delay: Duration) async {
+    private func keepMessage(of run: TaskRun, after report: RunReport, for delay: Duration) async {
         reporter.ended(run, report)
         await pool.runners.uncancelled {
             await self.results.storeEarly(SettlementPlan(report, of: run), of: run)

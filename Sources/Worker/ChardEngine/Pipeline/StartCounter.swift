@@ -3,23 +3,12 @@ import ChardRedis
 import Logging
 import Synchronization
 
-/// Counts a task's starts without Redis, as a queue with one message for each start.
-///
-/// The broker's own count (`x-delivery-count`) also grows when a message merely waited at a worker that ended.
-struct StartQueue: Sendable {
-    let name: String
-    /// How long the queue exists after the last start.
-    static let expiry = Duration.seconds(86_400)
-
-    init(_ message: MessageIdentity) { name = QueueNames.fitting("chard.starts.", message.digestText) }
-
-    /// The name of a second queue, which has a message if the first delivery did not end in a crash. The first delivery
-    /// is never counted, so it cannot be subtracted from the count itself.
-    var credit: String { name + ".credit" }
-}
-
 /// Counts the starts of messages that were delivered before, to dead-letter one that keeps crashing its worker.
 struct StartCounter: WorkerComponent {
+    /// How long a requeue waits for the subtraction of its start, and the delay between the attempts.
+    private static let uncountTimeout = Duration.seconds(2)
+    private static let uncountRetryDelay = Duration.milliseconds(100)
+
     let context: WorkerContext
 
     /// Whether the result backend and the broker are one Redis server. The broker then cannot count in the store's
@@ -44,8 +33,9 @@ struct StartCounter: WorkerComponent {
             let credit = try await declare(queue.credit)
             run.state.withLock { $0.rare.startQueue = queue }
             try await add(to: queue.name)
-            // The queue holds neither this start nor the first delivery.
-            return starts + 2 - min(credit, 1)
+            // The queue holds neither this start nor the first delivery, which counts unless it has a credit.
+            let startsBefore = credit > 0 ? starts : starts + 1
+            return startsBefore + 1
         } catch {
             // An extra run is better than a lost task.
             logger.warning("counting the starts of \(run.message.label): \(error); starting it anyway")
@@ -66,18 +56,18 @@ struct StartCounter: WorkerComponent {
     /// Subtracts the start of a message that is requeued without a crash, so that it does not count against
     /// `max_deliveries`.
     func uncount(_ run: TaskRun) async {
-        guard run.delivery.hold == nil, run.delivery.lane.queue.broadcast == nil,
-            !run.state.withLock({ exchange(&$0.isUncounted, with: true) })
-        else { return }
+        guard run.delivery.hold == nil, run.delivery.lane.queue.broadcast == nil else { return }
+        let wasUncounted = run.state.withLock { exchange(&$0.isUncounted, with: true) }
+        guard !wasUncounted else { return }
 
         do {
-            try await withTimeout(.seconds(2), "waiting for the count of starts", clock: clock) {
+            try await withTimeout(Self.uncountTimeout, "waiting for the count of starts", clock: clock) {
                 guard let results = celery.resultStore, run.state.withLock(\.rare.startQueue) == nil else {
                     return try await uncountAtBroker(run)
                 }
                 let start = run.state.withLock(\.rare.startToken)
                 while (try? await results.uncountStart(start, of: run.identity)) == nil {
-                    try await clock.sleep(for: .milliseconds(100))
+                    try await clock.sleep(for: Self.uncountRetryDelay)
                 }
             }
         } catch {

@@ -29,31 +29,33 @@ struct VerdictHandler: EngineComponent {
         if let permit = run.state.withLock({ $0.rare.permit.take() }) {
             lines.permits.giveBack(permit, in: run.delivery.lane)
         }
-        await handleWithSlots(run, await discardingCopy(run, verdict))
+        await handleWithSlots(run, verdict: await discardingCopy(run, verdict: verdict))
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
 
         guard case .wait(let wait) = verdict else { return }
         switch wait {
-        case .here(let time) where !run.delivery.lane.isPartition && run.delivery.turn?.isFetched != true:
-            postponement.hold(run, for: time)
+        case .here(let time):
+            // `handleWithSlots` has put a partition's message, or a fetched one, back into its line.
+            let isFetched = run.delivery.turn?.isFetched ?? false
+            if !run.delivery.lane.isPartition, !isFetched { postponement.hold(run, for: time) }
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
-            await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)
+            await postponement.delayInBroker(run, adding: headers, for: time, isPrecise: true)
         case .until(let eta): await postponement.postpone(run, until: eta)
-        case .here, .inLine: break
+        case .inLine: break
         }
     }
 
     /// Changes a rejection to `discard` if the message is a copy. A copy that has expired or was revoked must not store
     /// its state over that of the message that has started.
-    private func discardingCopy(_ run: TaskRun, _ verdict: Verdict) async -> Verdict {
+    private func discardingCopy(_ run: TaskRun, verdict: Verdict) async -> Verdict {
         guard case .refuse = verdict, !run.state.withLock(\.passed.hasClaimedToken) else { return verdict }
         return await TokenGate(tokens: resources.tokens, logger: logger).verdictIfCopy(run) ?? verdict
     }
 
     /// Performs the steps that must be done before the next task may have this one's slots.
-    private func handleWithSlots(_ run: TaskRun, _ verdict: Verdict) async {
+    private func handleWithSlots(_ run: TaskRun, verdict: Verdict) async {
         switch verdict {
         case .wait(.inLine(let needs, let refusal)):
             _ = await release.settle(run, as: .waiting)

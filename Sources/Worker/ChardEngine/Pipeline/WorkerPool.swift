@@ -257,7 +257,7 @@ package final class WorkerPool: WorkerComponent {
     func setReadsAhead(_ isOn: Bool, in lane: Lane) {
         guard lane.readsAhead.exchange(isOn, ordering: .relaxed) != isOn else { return }
         let hasSmallPrefetch = (1..<lane.queue.concurrency + Self.readAheadCount).contains(lane.queue.prefetch)
-        if hasSmallPrefetch { keeps(isOn ? Self.readAheadCount : -Self.readAheadCount, lane) }
+        if hasSmallPrefetch { changeKeptCount(by: isOn ? Self.readAheadCount : -Self.readAheadCount, in: lane) }
         broker.submit(.adjust(lane))
     }
 
@@ -278,9 +278,11 @@ package final class WorkerPool: WorkerComponent {
         if isFull { broker.submit(.adjust(lane)) }
     }
 
-    /// Counts a Python task that has begun (1) or ended (-1). With prefetching disabled, a worker whose children are
-    /// all busy does not consume.
-    func countPythonTask(_ change: Int) {
+    func pythonTaskBegan() { changePythonTaskCount(by: 1) }
+    func pythonTaskEnded() { changePythonTaskCount(by: -1) }
+
+    /// With prefetching disabled, a worker whose children are all busy does not consume.
+    private func changePythonTaskCount(by change: Int) {
         guard disablesPrefetch else { return }
         let (before, after) = pythonTasks.add(change, ordering: .relaxed)
         if (before >= size) != (after >= size) { adjustAll() }
@@ -300,7 +302,7 @@ package final class WorkerPool: WorkerComponent {
     }
 
     /// Changes the count of messages that wait here for long by `count`. The prefetch is raised by that count.
-    func keeps(_ count: Int, _ lane: Lane) {
+    func changeKeptCount(by count: Int, in lane: Lane) {
         let (before, after) = lane.kept.add(count, ordering: .relaxed)
         if PrefetchFacts.places(for: before) != PrefetchFacts.places(for: after) { broker.submit(.adjust(lane)) }
     }

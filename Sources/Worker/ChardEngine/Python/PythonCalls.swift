@@ -11,6 +11,16 @@ import Synchronization
 final class PythonCalls: Sendable {
     typealias Reply = @Sendable (CeleryValue) -> Void
 
+    /// The `name` of a call.
+    private enum Name: String {
+        case log, alive, started, children, publish, once, checkpoint, state
+        case lastCheckpoint = "last_checkpoint"
+        case backendUnavailable = "backend_unavailable"
+        case backendAvailable = "backend_available"
+        case connectionAwaited = "connection_awaited"
+        case connectionGranted = "connection_granted"
+    }
+
     private struct State {
         /// The calls that have no reply yet, by ID. The value is nil while the call's Swift task is being created.
         var tasks: [Int: Task<Void, Never>?] = [:]
@@ -38,30 +48,46 @@ final class PythonCalls: Sendable {
     var takeover: SharedStateError? { state.withLock { $0.takeover } }
 
     /// Handles one call without blocking. Calls that only report something get no reply.
-    func handle(_ call: CeleryValue, _ attachments: [[UInt8]], reply: @escaping Reply) {
+    func handle(_ call: CeleryValue, attachments: [[UInt8]], reply: @escaping Reply) {
         let id = call["id"]?.intValue ?? 0
-        switch call["name"]?.stringValue {
-        case "log":
-            let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
-            context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
-        case "alive": break
-        case "started": context.run.resume(elapsed: 0)
-        case "children":
-            let children = try? JSONParser.parse(Array((call["json"]?.stringValue ?? "").utf8)).arrayValue
-            context.run.state.withLock { $0.children = children ?? [] }
-        case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
-        case "connection_awaited": pauseTimeLimits()
-        case "backend_available", "connection_granted": resumeTimeLimits()
-        case "publish":
+        let nameText = call["name"]?.stringValue ?? ""
+        guard let name = Name(rawValue: nameText) else {
+            return serve(id, reply: reply) { throw CeleryError.notRunning("unknown call \(nameText)") }
+        }
+
+        switch name {
+        case .log: reportLogLine(call)
+        case .alive: break
+        case .started: context.run.resume(elapsed: 0)
+        case .children: recordChildren(call)
+        case .backendUnavailable: pauseForBackend(call["text"]?.stringValue ?? "")
+        case .connectionAwaited: pauseTimeLimits()
+        case .backendAvailable, .connectionGranted: resumeTimeLimits()
+        case .publish:
             // Publishing only queues the message before it suspends, which is quicker than waking another thread.
             serve(id, isImmediate: true, reply: reply) { [self] in
-                try await publish(PythonPublisher.Message(CallFields(call), attachments))
+                try await publish(PythonPublisher.Message(CallFields(call), attachments: attachments))
             }
-        case "once":
+        case .once:
             let step = Result { try steps.start(CallFields(call)) }
             serve(id, reply: reply) { try await step.get().value }
-        case let name: serve(id, reply: reply) { [self] in try await perform(name, CallFields(call)) }
+        case .checkpoint: serve(id, reply: reply) { [self] in try await storeCheckpoint(CallFields(call)) }
+        case .lastCheckpoint: serve(id, reply: reply) { [self] in try await lastCheckpoint() }
+        case .state:
+            serve(id, reply: reply) { [self] in try await PythonStateCalls(context: context).perform(CallFields(call)) }
         }
+    }
+
+    private func reportLogLine(_ call: CeleryValue) {
+        let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
+        context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
+    }
+
+    /// Records the tasks that this task has sent, for its stored state.
+    private func recordChildren(_ call: CeleryValue) {
+        let json = call["json"]?.stringValue ?? ""
+        let children = try? JSONParser.parse(Array(json.utf8)).arrayValue
+        context.run.state.withLock { $0.children = children ?? [] }
     }
 
     /// Replies with the value or the error of `work`, which is cancelled when the task ends.
@@ -154,18 +180,15 @@ final class PythonCalls: Sendable {
         return try await publisher.publish(message, of: run, token: token)
     }
 
-    /// Performs a checkpoint or state call. Values travel as JSON text, so that Python's encoding is stored unchanged.
-    private func perform(_ name: String?, _ call: CallFields) async throws -> CeleryValue {
-        switch name {
-        case "checkpoint":
-            try await context.checkpoint(bytes: Array(call.text("json").utf8))
-            return .null
-        case "last_checkpoint":
-            guard let bytes = try await context.lastCheckpointBytes() else { return .null }
-            return .string(try Self.json(bytes, of: "the last checkpoint"))
-        case "state": return try await PythonStateCalls(context: context).perform(call)
-        default: throw CeleryError.notRunning("unknown call \(name ?? "")")
-        }
+    /// Stores a checkpoint. It travels as JSON text, so that Python's encoding is stored unchanged.
+    private func storeCheckpoint(_ call: CallFields) async throws -> CeleryValue {
+        try await context.checkpoint(bytes: Array(call.text("json").utf8))
+        return .null
+    }
+
+    private func lastCheckpoint() async throws -> CeleryValue {
+        guard let bytes = try await context.lastCheckpointBytes() else { return .null }
+        return .string(try Self.json(bytes, of: "the last checkpoint"))
     }
 
     /// Returns stored JSON as a string for Python. `subject` names the value in the error for invalid UTF-8.

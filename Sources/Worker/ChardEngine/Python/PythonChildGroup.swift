@@ -34,6 +34,8 @@ struct PythonChildGroup {
         var takesJobs: Bool { isReady && !isRetiring && !isKilled && overdue.isEmpty }
         /// Whether the worker has caused the child's exit. Read it only after the child has exited.
         var wasReplaced: Bool { isRetiring || (isKilled && !fork.death.isOutOfMemory) }
+        /// Whether one of the child's jobs was sent a signal, which may end the child.
+        var hasSignalledJob: Bool { jobs.values.contains { job in job.state.withLock(\.signal) != nil } }
     }
 
     /// How many children there should be.
@@ -77,6 +79,8 @@ struct PythonChildGroup {
 
     func position(of job: PythonJob) -> Int? { children.firstIndex { $0.jobs[job.number] === job } }
 
+    func child(withID id: Int) -> Child? { children.first { $0.id == id } }
+
     /// Gives the first waiting job to the child with the fewest jobs, if one can take it.
     mutating func assignNext() -> (PythonJob, Fork)? {
         guard !waiting.isEmpty, !isHeld, running < maxJobs, let position = leastBusy else { return nil }
@@ -105,6 +109,10 @@ struct PythonChildGroup {
     /// - Parameter ending: How many of the child's jobs are about to be removed.
     func mayRecycle(at position: Int, ending: Int = 0) -> Bool {
         children[position].jobs.count <= ending || children.count { $0.isRetiring && !$0.jobs.isEmpty } < size
+    }
+
+    mutating func retireAll() {
+        for position in children.indices { children[position].isRetiring = true }
     }
 
     /// Retires the children beyond `size`, idle ones first.

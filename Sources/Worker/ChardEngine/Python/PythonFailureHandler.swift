@@ -8,6 +8,23 @@ import Synchronization
 ///
 /// The app's main process stores their state through the app's backend and runs their handlers, signals and errbacks.
 struct PythonFailureHandler: EngineComponent {
+    /// A request that makes the app's main process record an outcome.
+    private struct Request {
+        enum Name: String {
+            case failed, lost, revoked, unknown, invalid
+            case hardLimit = "hard_limit"
+        }
+
+        let name: Name
+        var arguments: CeleryMap
+        /// The reply to assume if the request is abandoned.
+        var fallback = PythonJobResult(.failed)
+
+        static func failed(with exception: ExceptionRecord) -> Self {
+            Self(name: .failed, arguments: ["exception": exception.value])
+        }
+    }
+
     let resources: EngineResources
     let host: any PythonHost
 
@@ -27,110 +44,106 @@ struct PythonFailureHandler: EngineComponent {
     /// Passes an outcome to the app's main process. See ``TaskRunner/record(_:of:)``.
     func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport? {
         let acksLate = run.known.rules.delivery == .atLeastOnce
+        var request: Request
         switch outcome {
-        case .failed(let exception, _) where exception.type == "TimeLimitExceeded":
-            var source = SourceLines()
-            let stack = source.added(to: run.state.withLock(\.rare.stackAtLimit) ?? TaskStack())
-            let arguments: CeleryMap = [
-                "limit": exception.message.first ?? .null, "stack": .string(stack.textWithNote),
-            ]
-            return await sendOutcome(of: run, request: "hard_limit", arguments, as: .failed)
-        case .failed(let exception, _) where exception.type == "WorkerLostError":
-            let requeues = run.known.rules.rejectOnWorkerLost ?? false
-            let startMicroseconds = WallClock.microseconds - run.elapsed(at: .now) / 1000
-            let arguments: CeleryMap = [
-                "exception": exception.value,
-                "requeues": .bool(requeues),
-                "began": .double(Double(startMicroseconds) / 1e6),
-            ]
-            return await sendOutcome(of: run, request: "lost", arguments, as: .failed)
-        case .failed(let exception, _):
-            return await sendOutcome(of: run, request: "failed", ["exception": exception.value], as: .failed)
+        case .failed(let exception, _): request = self.request(forFailure: exception, of: run)
         case .interrupted where !acksLate:
-            let exception = ExceptionRecord.workerLost("Worker exited before the task finished")
-            return await sendOutcome(of: run, request: "failed", ["exception": exception.value], as: .failed)
+            request = .failed(with: .workerLost("Worker exited before the task finished"))
         case .revoked(let reason):
             // The task may have been waiting for a child, so its early acknowledgement may not have been sent.
             if !acksLate { outbox.answer(run.delivery, .acknowledge) }
-            var arguments: CeleryMap = ["reason": .string(reason)]
-            if case .terminated(let signal) = run.state.withLock(\.stop) { arguments["signal"] = .int(Int(signal)) }
-            return await sendOutcome(of: run, request: "revoked", arguments, as: .revoked)
+            request = self.request(forRevocation: reason, of: run)
         default: return RunReport(outcome)
+        }
+
+        request.arguments["late"] = .bool(acksLate)
+        request.fallback = PythonJobResult(request.name == .revoked ? .revoked : .failed, text: request.name.rawValue)
+        return await send(request, delivery: run.delivery, message: run.message, isOnlyCopy: !acksLate)?.report
+    }
+
+    private func request(forFailure exception: ExceptionRecord, of run: TaskRun) -> Request {
+        switch exception.type {
+        case "TimeLimitExceeded":
+            var source = SourceLines()
+            let stack = source.added(to: run.state.withLock(\.rare.stackAtLimit) ?? TaskStack())
+            let limit: CeleryValue = exception.message.first ?? .null
+            return Request(name: .hardLimit, arguments: ["limit": limit, "stack": .string(stack.textWithNote)])
+        case "WorkerLostError":
+            let startMicroseconds = WallClock.microseconds - run.elapsed(at: .now) / 1000
+            let arguments: CeleryMap = [
+                "exception": exception.value,
+                "requeues": .bool(run.known.rules.rejectOnWorkerLost ?? false),
+                "began": .double(Double(startMicroseconds) / 1e6),
+            ]
+            return Request(name: .lost, arguments: arguments)
+        default: return .failed(with: exception)
         }
     }
 
-    private func sendOutcome(
-        of run: TaskRun,
-        request name: String,
-        _ arguments: CeleryMap,
-        as kind: PythonJobResult.Kind
-    ) async -> RunReport? {
-        let acksLate = run.known.rules.delivery == .atLeastOnce
-        let arguments = arguments.merging(["late": .bool(acksLate)]) { $1 }
-        let fallback = PythonJobResult(kind, text: name)
-        let result = await request(
-            name,
-            arguments,
-            run.delivery,
-            run.message,
-            isOnlyCopy: !acksLate,
-            fallback: fallback
-        )
-        return result?.report
+    private func request(forRevocation reason: String, of run: TaskRun) -> Request {
+        var arguments: CeleryMap = ["reason": .string(reason)]
+        if case .terminated(let signal) = run.stopReason { arguments["signal"] = .int(Int(signal)) }
+        return Request(name: .revoked, arguments: arguments)
     }
 
+    // MARK: Messages that are not run
+
     /// Whether the app's backend, not Chard's, holds the state of a message that is not run.
-    func stores(_ refusal: Admission.Refusal, _ delivery: Delivery) -> Bool {
+    func holdsState(for refusal: Admission.Refusal, of delivery: Delivery) -> Bool {
         guard refusal.sender != nil else { return false }
-        return refusal.message.flatMap { delivery.lane.tasks[$0.task] }?.rules.isPython ?? !host.sharesBackend
+        guard let message = refusal.message, let task = delivery.lane.tasks[message.task] else {
+            return !host.sharesBackend
+        }
+        return task.rules.isPython
     }
 
     /// Sends Celery's signal for a message that is not run, and stores its state if the app's backend holds it.
     ///
     /// - Returns: False if the message was requeued meanwhile.
-    func refuse(_ refusal: Admission.Refusal, _ delivery: Delivery) async -> Bool {
-        let stores = stores(refusal, delivery)
-        var arguments: CeleryMap = ["exception": refusal.sender?.exception.value ?? .null]
-        let name: String
+    func record(_ refusal: Admission.Refusal, of delivery: Delivery) async -> Bool {
+        guard let request = request(for: refusal, of: delivery) else { return true }
+        return await send(request, delivery: delivery, message: refusal.message, isOnlyCopy: false) != nil
+    }
+
+    /// The request for a message that is not run. Nil if the app has no state to store and no signal to receive.
+    private func request(for refusal: Admission.Refusal, of delivery: Delivery) -> Request? {
+        let stores = holdsState(for: refusal, of: delivery)
+        let exception: CeleryValue = refusal.sender?.exception.value ?? .null
         switch refusal.reason {
+        case .signature, .replay, .tooOld: return nil
         case nil:
-            guard stores else { return true }
-            name = "revoked"
-            arguments = ["reason": refusal.revoked == .expired ? "expired" : "revoked"]
+            guard stores else { return nil }
+            return Request(name: .revoked, arguments: ["reason": refusal.revoked == .expired ? "expired" : "revoked"])
         case .maxDeliveries, .rejected:
-            guard stores else { return true }
-            name = "failed"
-        case .signature, .replay, .tooOld: return true
+            guard stores else { return nil }
+            return Request(name: .failed, arguments: ["exception": exception])
         case .unknownTask, .undecodable, .contentDisallowed, .invalid:
             let isUnknown = refusal.reason == .unknownTask
-            name = isUnknown ? "unknown" : "invalid"
-            let signal = isUnknown ? "task_unknown" : "task_rejected"
-            guard stores || host.signals.contains(signal) else { return true }
-            arguments["task_id"] = refusal.sender.map { .string($0.id) } ?? .null
-            arguments["stores"] = .bool(stores)
+            guard stores || host.signals.contains(isUnknown ? "task_unknown" : "task_rejected") else { return nil }
+            let taskID: CeleryValue = refusal.sender.map { .string($0.id) } ?? .null
+            let arguments: CeleryMap = ["exception": exception, "task_id": taskID, "stores": .bool(stores)]
+            return Request(name: isUnknown ? .unknown : .invalid, arguments: arguments)
         }
-
-        let failed = PythonJobResult(.failed)
-        return await request(name, arguments, delivery, refusal.message, isOnlyCopy: false, fallback: failed) != nil
     }
+
+    // MARK: Sending
 
     /// Repeats a request while the app's backend is unavailable.
     ///
-    /// - Returns: The reply, or `fallback` if the request was abandoned. Nil if the message was requeued meanwhile.
-    private func request(
-        _ name: String,
-        _ arguments: CeleryMap,
-        _ delivery: Delivery,
-        _ message: TaskMessage?,
-        isOnlyCopy: Bool,
-        fallback: PythonJobResult
+    /// - Returns: The reply, or the fallback if the request was abandoned. Nil if the message was requeued meanwhile.
+    private func send(
+        _ request: Request,
+        delivery: Delivery,
+        message: TaskMessage?,
+        isOnlyCopy: Bool
     ) async -> PythonJobResult? {
-        let progress = Mutex((attempts: 0, result: fallback))
+        let progress = Mutex((attempts: 0, result: request.fallback))
         let operation = Self.storing
         let isDone = await pool.runners.uncancelled {
             await retrier.untilDone(delivery, isOnlyCopy, operation) {
                 do throws(PythonHelper.Failure) {
-                    let result = try await host.request(name, arguments, about: PythonMessage(delivery, message))
+                    let subject = PythonMessage(delivery, message)
+                    let result = try await host.request(request.name.rawValue, request.arguments, about: subject)
                     progress.withLock { $0.result = result }
                 } catch {
                     if error.isOutage { throw error }

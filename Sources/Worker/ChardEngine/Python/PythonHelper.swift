@@ -142,9 +142,7 @@ package struct PythonHelper: Sendable {
 
             // The end of the request cancels this task.
             while (try? await Task.sleep(for: .seconds(3600))) != nil {}
-            job.pool.state.withLock { state in
-                if state.blockedSince == since { state.blockedSince = nil }
-            }
+            job.pool.clearBlocked(since: since)
         }
 
         func job(_ job: PythonJob, didCall json: [UInt8], attachments: [[UInt8]]) {}

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardChildProcesses
 import ChardIO
 import ChardPython
@@ -52,6 +53,7 @@ final class PythonJob: Sendable {
         var hasCalled = false
         /// Whether the task has ended, while work that it has started is still running.
         var hasTaskEnded = false
+        /// Serves the task's calls. Nil until the first call.
         var calls: PythonCalls?
     }
 
@@ -109,7 +111,7 @@ final class PythonJob: Sendable {
 
     /// Interrupts the job because its run was stopped. The task may still handle a soft limit and return a result.
     func interrupt() {
-        let isSoft = run?.state.withLock(\.stop) == .softTimeLimit
+        let isSoft = run?.stopReason == .softTimeLimit
         if isSoft { state.withLock { $0.hasExceededSoftLimit = true } }
         pool.interrupt(self, isSoft ? .softLimit : .stop)
     }
@@ -122,23 +124,51 @@ final class PythonJob: Sendable {
         let hadExceeded = state.withLock { exchange(&$0.hasExceededSoftLimit, with: true) }
         if !hadExceeded { pool.send(.softLimit, to: self) }
     }
+
+    // MARK: Calls
+
+    /// Returns the server of the task's calls. `make` creates it for the first call.
+    func beginCalls(_ make: () -> PythonCalls) -> PythonCalls {
+        state.withLock { state in
+            let calls = state.calls ?? make()
+            state.calls = calls
+            return calls
+        }
+    }
+
+    /// Cancels the task's pending calls, and returns their server. Nil if the task has made no call.
+    @inline(__always)
+    func endCalls() -> PythonCalls? {
+        let calls = state.withLock { $0.calls.take() }
+        calls?.end()
+        return calls
+    }
+
+    /// Sends the reply to a call, unless the job has ended.
+    func reply(_ value: CeleryValue) {
+        guard let fork = pool.fork(running: self) else { return }
+        fork.send(PythonFrame.order(.reply, job: number) { JSONWriter.write(value, into: &$0) })
+    }
 }
 
 extension PythonJob: RunProcess {
     var processID: Int32? { fork?.pid }
 
     func kill(_ run: TaskRun) {
-        if run.state.withLock(\.stop) == .shutdown {
+        if run.stopReason == .shutdown {
             pool.abandon(self, signal: SignalName.kill)
         } else {
             // The run's event may be sent before the child has reported or died.
-            if role == .tasks, pool.kind.runsOneTaskPerChild, let fork,
-                let size = fork.pid.flatMap(ChildProcess.residentKiB), size > 0
-            {
-                record(RunMeasurement(memory: size * 1024), in: fork)
-            }
+            recordCurrentMemory()
             pool.kill(self)
         }
+    }
+
+    /// Records the size of the job's child, if that child runs no other task.
+    private func recordCurrentMemory() {
+        guard role == .tasks, pool.kind.runsOneTaskPerChild, let fork else { return }
+        guard let kibibytes = fork.pid.flatMap(ChildProcess.residentKiB), kibibytes > 0 else { return }
+        record(RunMeasurement(memory: kibibytes * 1024), in: fork)
     }
 
     func terminate(_ run: TaskRun, signal: Int32) { pool.terminate(self, signal: signal) }

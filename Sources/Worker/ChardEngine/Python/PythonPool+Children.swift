@@ -10,11 +10,17 @@ extension PythonPool {
     private static let maxStarting = 64
     /// The longest delay, in seconds, before children are started again after a failed start.
     private static let maxStartDelaySeconds = 30
+    /// The delay doubles this often, which takes it past `maxStartDelaySeconds`.
+    private static let maxStartDelayDoublings = 5
+    /// A child that is not ready after this time is reported.
+    private static let slowStartTime = Duration.seconds(60)
+    /// How long the successor of a child waits for that child's exit handlers.
+    private static let exitHandlerTime = Duration.seconds(1)
 
     /// Replaces the children of the prefork pool, each when it is idle.
     package func restartChildren() {
         guard kind.forks else { return }
-        state.withLock { Self.retire(PythonRole.taskRoles, &$0) }
+        state.withLock { $0.retire(PythonRole.taskRoles) }
         maintain()
     }
 
@@ -28,20 +34,12 @@ extension PythonPool {
         maintain()
     }
 
-    /// Marks all children of these roles as retiring.
-    static func retire(_ roles: [PythonRole], _ state: inout State) {
-        for role in roles {
-            for position in state[role].children.indices { state[role].children[position].isRetiring = true }
-        }
-    }
-
     /// Closes the children and old main processes that have finished, and starts the children that are missing.
     func maintain() {
         let (finished, unused) = state.withLock { state in
             let finished = PythonRole.allCases.flatMap { state[$0].takeFinished() }
-            for role in PythonRole.allCases { startMissing(role, &state) }
-            let used = state.groups.flatMap(\.children).map(\.main)
-            return (finished, state.oldMains.filter { old in !used.contains { $0 === old } })
+            for role in PythonRole.allCases { startMissingChildren(of: role, in: &state) }
+            return (finished, state.oldMainsWithoutChildren)
         }
 
         for main in unused { close(main) }
@@ -74,27 +72,17 @@ extension PythonPool {
     }
 
     /// Forks the children that a role is missing. The caller holds the lock.
-    func startMissing(_ role: PythonRole, _ state: inout State) {
-        guard let main = state.main, !state.isStopped, role == .helper || !state.isDraining,
-            MonotonicTime.now >= state.nextStart
-        else { return }
+    func startMissingChildren(of role: PythonRole, in state: inout State) {
+        let isWanted = !state.isStopped && (role == .helper || !state.isDraining)
+        guard let main = state.main, isWanted, MonotonicTime.now >= state.nextStart else { return }
 
         let starting = state[role].children.count { !$0.isReady }
         for _ in 0..<max(0, min(state[role].missingCount, Self.maxStarting - starting)) {
             state.lastChildID += 1
-            let id = state.lastChildID
-            let index = state[role].freeIndex
-            let callbacks = ForkServer.Callbacks(
-                onFrame: { [self] in received($0, from: id, role) },
-                onEnd: { [self] in exited(id, role, $0) }
-            )
             do {
-                let stacks = role == .helper ? nil : StackProbe()
-                // The low byte is the role, and the others are the process index.
-                let argument = UInt32(index) << 8 | role.rawValue
-                let fork = try main.loader.server.fork(argument, side: stacks?.socket, callbacks)
-                state[role].children.append(.init(id: id, fork: fork, main: main, index: index, stacks: stacks))
-                if role != .helper { reportIfSlow(id, role) }
+                let child = try forkChild(id: state.lastChildID, role: role, index: state[role].freeIndex, from: main)
+                state[role].children.append(child)
+                if role != .helper { reportIfSlow(child.id, role: role) }
             } catch {
                 logger.error("\(error); trying again")
                 return postponeStarts(&state)
@@ -102,24 +90,47 @@ extension PythonPool {
         }
     }
 
-    /// Logs a warning if a child is not ready after a minute. The child may still finish starting.
-    private func reportIfSlow(_ id: Int, _ role: PythonRole) {
+    private func forkChild(
+        id: Int,
+        role: PythonRole,
+        index: Int,
+        from main: PythonMainProcess
+    ) throws -> PythonChildGroup.Child {
+        let callbacks = ForkServer.Callbacks(
+            onFrame: { [self] in received($0, from: id, role: role) },
+            onEnd: { [self] in childExited(id, role: role, end: $0) }
+        )
+        let stacks = role == .helper ? nil : StackProbe()
+        // The low byte is the role, and the others are the process index.
+        let argument = UInt32(index) << 8 | role.rawValue
+        let fork = try main.loader.server.fork(argument, side: stacks?.socket, callbacks)
+        return PythonChildGroup.Child(id: id, fork: fork, main: main, index: index, stacks: stacks)
+    }
+
+    /// Logs a warning if a child is not ready after `slowStartTime`. The child may still finish starting.
+    private func reportIfSlow(_ id: Int, role: PythonRole) {
         Task { [weak self] in
-            try? await Task.sleep(for: .seconds(60))
-            guard let self else { return }
-            let child = state.withLock { state in state[role].children.first { $0.id == id && !$0.isReady } }
-            guard let child else { return }
-            guard let pid = child.fork.pid else {
-                return logger.warning("the app's main process has not started a child after 60 s; check its bootsteps")
+            try? await Task.sleep(for: Self.slowStartTime)
+            guard let self, let child = state.withLock({ $0[role].child(withID: id) }), !child.isReady else { return }
+
+            let seconds = Self.slowStartTime.components.seconds
+            if let pid = child.fork.pid {
+                logger.warning(
+                    "the Python child \(pid) is still starting after \(seconds) s; check worker_process_init"
+                )
+            } else {
+                logger.warning(
+                    "the app's main process has not started a child after \(seconds) s; check its bootsteps"
+                )
             }
-            logger.warning("the Python child \(pid) is still starting after 60 s; check worker_process_init")
         }
     }
 
     /// Delays the next fork after a failed start, with exponential backoff.
     private func postponeStarts(_ state: inout State) {
         guard MonotonicTime.now >= state.nextStart else { return }
-        let delay = Duration.seconds(min(Self.maxStartDelaySeconds, 1 << min(state.failedStarts, 5)))
+        let doublings = min(state.failedStarts, Self.maxStartDelayDoublings)
+        let delay = Duration.seconds(min(Self.maxStartDelaySeconds, 1 << doublings))
         state.failedStarts += 1
         state.nextStart = MonotonicTime.now.advanced(by: delay)
         Task { [self] in
@@ -128,8 +139,12 @@ extension PythonPool {
         }
     }
 
-    func becameReady(_ id: Int, _ role: PythonRole) {
-        let size = whyMemoryIsUnguarded != nil || role == .helper ? nil : initialSize(of: id, role)
+    // MARK: Changes of a child
+
+    /// Lets a child take jobs.
+    func childBecameReady(_ id: Int, role: PythonRole) {
+        let isGuarded = whyMemoryIsUnguarded == nil && role != .helper
+        let size = isGuarded ? initialSize(of: id, role: role) : nil
         state.withLock { state in
             if let position = state[role].position(of: id) {
                 state[role].children[position].isReady = true
@@ -143,9 +158,9 @@ extension PythonPool {
 
     /// Handles a child's report that only its exit handlers are left. Its successor starts after a second, so that
     /// flushing traces to a slow server does not hold up tasks.
-    func finished(_ id: Int, _ role: PythonRole) {
+    func childFinished(_ id: Int, role: PythonRole) {
         Task { [self] in
-            try? await Task.sleep(for: .seconds(1))
+            try? await Task.sleep(for: Self.exitHandlerTime)
             state.withLock { state in
                 if let position = state[role].position(of: id) { state[role].children[position].hasFinished = true }
             }
@@ -154,17 +169,9 @@ extension PythonPool {
     }
 
     /// Removes a child that has exited, fails its jobs, and starts its replacement.
-    private func exited(_ id: Int, _ role: PythonRole, _ end: FramedChild.End) {
-        let (child, isStopped) = state.withLock { state -> (PythonChildGroup.Child?, Bool) in
-            guard let position = state[role].position(of: id) else { return (nil, state.isStopped) }
-            var child = state[role].removeChild(at: position)
-            // A revocation's signal may end the child.
-            if role == .tasks, kind.forks, child.jobs.values.contains(where: { $0.state.withLock(\.signal) != nil }) {
-                child.isRetiring = true
-            }
-            if !child.wasReplaced, role != .helper { state.counts.lost += 1 }
-            if !child.isRetiring, !child.isReady { postponeStarts(&state) }
-            return (child, state.isStopped)
+    private func childExited(_ id: Int, role: PythonRole, end: FramedChild.End) {
+        let (child, isStopped) = state.withLock { state in
+            (removeExitedChild(id, role: role, from: &state), state.isStopped)
         }
         guard let child else { return }
 
@@ -177,7 +184,8 @@ extension PythonPool {
         if death.isOutOfMemory {
             state.withLock { $0.peakOfMemoryKills = min($0.peakOfMemoryKills ?? .max, death.peakMemory ?? 0) }
         }
-        if !child.wasReplaced || death.isOutOfMemory, !isStopped, role != .helper {
+        let isUnexpected = !child.wasReplaced || death.isOutOfMemory
+        if isUnexpected, !isStopped, role != .helper {
             logUnexpectedExit(of: child, status: status, death: death)
         }
 
@@ -189,6 +197,19 @@ extension PythonPool {
 
         maintain()
         dispatch(role)
+    }
+
+    /// Removes a child from its group, and counts it if it was lost. The caller holds the lock.
+    private func removeExitedChild(_ id: Int, role: PythonRole, from state: inout State) -> PythonChildGroup.Child? {
+        guard let position = state[role].position(of: id) else { return nil }
+        var child = state[role].removeChild(at: position)
+        // A child that a revocation's signal has ended is not lost.
+        if role == .tasks, kind.forks, child.hasSignalledJob { child.isRetiring = true }
+
+        if !child.wasReplaced, role != .helper { state.counts.lost += 1 }
+        let hasFailedToStart = !child.isRetiring && !child.isReady
+        if hasFailedToStart { postponeStarts(&state) }
+        return child
     }
 
     private func logUnexpectedExit(of child: PythonChildGroup.Child, status: String, death: ProcessDeath) {
@@ -204,53 +225,11 @@ extension PythonPool {
         }
         logger.error("\(line)")
     }
+}
 
-    // MARK: Status
-
-    /// Why tasks cannot run, or nil if they can.
-    package var problem: String? {
-        state.withLock { state in
-            if state.isDraining { return nil }
-            if state.main == nil { return "the app is reloading; check the log if this persists" }
-            if let since = state.blockedSince, kind.forks { return Self.blockedText(since: since) }
-            if state.groups.allSatisfy(\.isServing) {
-                return state[.helper].isHeld ? "the app's bootsteps and worker_ready receivers have not finished" : nil
-            }
-            return state.failedStarts > 0
-                ? "Python child processes are exiting during startup; see the log"
-                : "Python child processes are starting"
-        }
-    }
-
-    /// Whether every kind of task has a child.
-    package var hasChildren: Bool { state.withLock { $0.groups.allSatisfy(\.isServing) } }
-
-    /// Whether the ``problem`` is expected to pass, and has not held up tasks for long.
-    package var isProblemMinor: Bool {
-        state.withLock { state in
-            let holdsUpWork = !state[.helper].waiting.isEmpty || !state.groups.allSatisfy(\.isServing)
-            return state.main != nil && state.failedStarts == 0 && (state.blockedSince == nil || !holdsUpWork)
-        }
-    }
-
-    package var metrics: [HealthMetric] {
-        let (ready, counts) = state.withLock { state in
-            let children = state[.tasks].children + state[.asyncTasks].children
-            return (children.count(where: \.takesJobs), state.counts)
-        }
-        return [
-            HealthMetric("chard_worker_python_children", "Python children that accept tasks", Double(ready)),
-            HealthMetric(
-                "chard_worker_python_children_ended_total",
-                isCounter: true,
-                "Python children that crashed (lost) or reached their task or memory limit (recycled)",
-                [([("reason", "lost")], Double(counts.lost)), ([("reason", "recycled")], Double(counts.recycled))]
-            ),
-        ]
-    }
-
-    /// The IDs of the processes that run tasks.
-    package var processes: [Int32] {
-        state.withLock { Set(($0[.tasks].children + $0[.asyncTasks].children).compactMap(\.fork.pid)).sorted() }
+extension PythonPool.State {
+    fileprivate var oldMainsWithoutChildren: [PythonMainProcess] {
+        let parents = groups.flatMap(\.children).map(\.main)
+        return oldMains.filter { old in !parents.contains { $0 === old } }
     }
 }

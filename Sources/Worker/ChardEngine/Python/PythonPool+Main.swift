@@ -27,6 +27,15 @@ extension PythonPool {
 
     /// After this time, a handler of the app is reported as slow.
     static let handlerLimit = Duration.seconds(60)
+    /// How often the worker checks whether an old main process has run its shutdown handlers.
+    private static let retirementPollInterval = Duration.milliseconds(5)
+    /// The first and the longest delay between two attempts to load the app again.
+    private static let reloadDelays = Duration.seconds(1)...Duration.seconds(30)
+
+    /// The calls of a main process that report its own progress. The ``Host`` handles all others.
+    private enum LifecycleCall: String {
+        case ready, stopping, stopped
+    }
 
     /// Starts the app's bootsteps and the first children, in the process that has loaded the app.
     package func start(_ host: Host) async {
@@ -39,22 +48,22 @@ extension PythonPool {
     package func adopt(_ loader: PythonLoader) async {
         let main = PythonMainProcess(loader)
         do {
-            try main.acceptCalls { [self] main, name, arguments in handleCall(name, arguments, from: main) }
+            try main.acceptCalls { [self] main, name, arguments in handleCall(name, arguments: arguments, from: main) }
         } catch {
             logger.error("starting the app's main process: \(error)")
             loader.server.kill()
         }
 
-        while let old = state.withLock({ swap(main, &$0) }) { await retire(old) }
+        while let old = state.withLock({ vacateOrInstall(main, in: &$0) }) { await retire(old) }
         guard state.withLock({ $0.main === main }) else { return loader.server.kill() }
-        loader.exit.onBegin { [self] in exited(main) }
+        loader.exit.onBegin { [self] in mainProcessExited(main) }
     }
 
     /// Takes the current main process out of service and returns it. If there is none, starts `main` and returns nil.
-    private func swap(_ main: PythonMainProcess, _ state: inout State) -> PythonMainProcess? {
+    private func vacateOrInstall(_ main: PythonMainProcess, in state: inout State) -> PythonMainProcess? {
         guard !state.isStopped else { return nil }
         for role in PythonRole.allCases { state[role].isHeld = !state.isDraining }
-        Self.retire(PythonRole.allCases, &state)
+        state.retire(PythonRole.allCases)
         if let old = state.main.take() {
             state.oldMains.append(old)
             return old
@@ -67,9 +76,9 @@ extension PythonPool {
         // During a shutdown, the new process only serves requests.
         if state.isDraining { main.stop() }
         main.send(.start)
-        for role in PythonRole.allCases { startMissing(role, &state) }
+        for role in PythonRole.allCases { startMissingChildren(of: role, in: &state) }
         main.send(.poolStarted)
-        if let heartbeat = state.connection { main.send(.connected, heartbeat) }
+        if let heartbeat = state.heartbeatMilliseconds { main.send(.connected, heartbeat) }
         return nil
     }
 
@@ -84,7 +93,7 @@ extension PythonPool {
                 let limit = Self.handlerLimit.secondsText
                 return logger.error("the old code's shutdown handlers are still running after \(limit) s; not waiting")
             }
-            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
+            guard (try? await Task.sleep(for: Self.retirementPollInterval)) != nil else { return }
         }
     }
 
@@ -124,16 +133,17 @@ extension PythonPool {
     /// Starts the consumer's bootsteps, and sends `worker_ready` the first time.
     package func connected() {
         let milliseconds = settings.heartbeat ? max(1, settings.heartbeatInterval.secondsValue * 1000) : 0
+        let heartbeat = UInt32(clamping: Int(milliseconds))
         state.withLock { state in
-            state.connection = UInt32(clamping: Int(milliseconds))
-            state.main?.send(.connected, state.connection ?? 0)
+            state.heartbeatMilliseconds = heartbeat
+            state.main?.send(.connected, heartbeat)
         }
     }
 
     /// Stops the consumer's bootsteps, as Celery does when it has lost its connection.
     package func disconnected() {
         state.withLock { state in
-            state.connection = nil
+            state.heartbeatMilliseconds = nil
             state.main?.send(.disconnected)
         }
     }
@@ -152,34 +162,47 @@ extension PythonPool {
 
     // MARK: Calls
 
-    private func handleCall(_ name: String, _ arguments: CeleryMap, from main: PythonMainProcess) -> CeleryValue? {
+    private func handleCall(_ name: String, arguments: CeleryMap, from main: PythonMainProcess) -> CeleryValue? {
         let (isCurrent, host) = state.withLock { ($0.main === main, $0.host) }
-        switch name {
-        case "ready":
-            if arguments["is_instrumented"]?.boolValue == true { isInstrumented.store(true, ordering: .relaxed) }
+        guard let call = LifecycleCall(rawValue: name) else { return host?.answer(name, arguments) }
+
+        switch call {
+        case .ready:
+            let recordsSpans = arguments["is_instrumented"]?.boolValue ?? false
+            if recordsSpans { isInstrumented.store(true, ordering: .relaxed) }
             main.state.withLock { $0.isReady = true }
-            state.withLock { state in
-                for role in PythonRole.allCases where state.main === main { state[role].isHeld = false }
-            }
-            for role in PythonRole.allCases { dispatch(role) }
-        case "stopping":
+            releaseJobs(ifCurrent: main)
+        case .stopping:
             main.state.withLock { $0.isStopping = true }
             guard isCurrent else { break }
-            // Jobs are held before the call returns, so that no task starts after the app has asked for a shutdown.
-            state.withLock { state in
-                for role in PythonRole.taskRoles { state[role].isHeld = true }
-            }
-            host?.stop(arguments["cold"]?.boolValue == true)
-        case "stopped": main.state.withLock { $0.hasStopped = true }
-        default: return host?.answer(name, arguments)
+            // Tasks are held before the call returns, so that none starts after the app has asked for a shutdown.
+            holdTasks()
+            host?.stop(arguments["cold"]?.boolValue ?? false)
+        case .stopped:
+            main.state.withLock { $0.hasStopped = true }
         }
         return nil
+    }
+
+    /// Lets the jobs start that have waited for a main process to become ready.
+    private func releaseJobs(ifCurrent main: PythonMainProcess) {
+        state.withLock { state in
+            guard state.main === main else { return }
+            for role in PythonRole.allCases { state[role].isHeld = false }
+        }
+        for role in PythonRole.allCases { dispatch(role) }
+    }
+
+    private func holdTasks() {
+        state.withLock { state in
+            for role in PythonRole.taskRoles { state[role].isHeld = true }
+        }
     }
 
     // MARK: Failures
 
     /// Handles the exit of a main process. The current one is replaced, unless its startup code has failed.
-    private func exited(_ main: PythonMainProcess) {
+    private func mainProcessExited(_ main: PythonMainProcess) {
         let (isReady, isStopping) = main.state.withLock { ($0.isReady, $0.isStopping) }
         let status = main.loader.exitStatus ?? .code(1)
         // Another process would fail in the same startup code, unless this one replaced a working one and was killed.
@@ -200,7 +223,7 @@ extension PythonPool {
             return
         }
         logger.error("the app's main process exited with \(status); loading the app again")
-        Task { [self] in await replace() }
+        Task { [self] in await reloadApp() }
     }
 
     /// Reports a request that has taken too long. The app's code may still finish, so it is not interrupted.
@@ -213,14 +236,21 @@ extension PythonPool {
         main?.printStack()
     }
 
+    /// Records that the request which `reportBlocked` has reported has ended.
+    func clearBlocked(since: MonotonicTime) {
+        state.withLock { state in
+            if state.blockedSince == since { state.blockedSince = nil }
+        }
+    }
+
     static func blockedText(since: MonotonicTime) -> String {
         let seconds = MonotonicTime.now.nanoseconds(since: since) / 1_000_000_000
         return "the app's code has blocked its main process for \(seconds) s"
     }
 
     /// Loads the app in a new main process, and retries with exponential backoff until that succeeds.
-    private func replace() async {
-        var delay = Duration.seconds(1)
+    private func reloadApp() async {
+        var delay = Self.reloadDelays.lowerBound
         let isNeeded = { self.state.withLock { $0.main == nil && !$0.isStopped } }
         while isNeeded() {
             do {
@@ -233,7 +263,7 @@ extension PythonPool {
                 logger.error("\(error); trying again in \(delay.secondsText) s")
             }
             try? await Task.sleep(for: delay)
-            delay = min(delay * 2, .seconds(30))
+            delay = min(delay * 2, Self.reloadDelays.upperBound)
         }
     }
 }

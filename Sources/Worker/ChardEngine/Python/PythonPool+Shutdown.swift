@@ -38,7 +38,7 @@ extension PythonPool {
     /// Retires all children, and kills those whose task has not stopped.
     private func killBusyChildren() {
         let busy = state.withLock { state in
-            Self.retire(PythonRole.taskRoles, &state)
+            state.retire(PythonRole.taskRoles)
             let killableRoles = PythonRole.taskRoles.filter { kind.forks || state[$0].isExclusive }
             let children = killableRoles.flatMap { state[$0].children }
             return children.filter { !$0.jobs.isEmpty }.map(\.fork)
@@ -57,7 +57,7 @@ extension PythonPool {
     /// The children that run tasks in processes of their own.
     private var forkedChildren: [PythonChildGroup.Child] {
         guard kind.forks else { return [] }
-        return state.withLock { state in PythonRole.taskRoles.flatMap { state[$0].children } }
+        return state.withLock(\.taskChildren)
     }
 
     /// Waits until the children have exited, and kills those that are overdue.

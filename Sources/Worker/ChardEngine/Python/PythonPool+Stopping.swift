@@ -15,6 +15,8 @@ extension PythonPool {
     private static let killDelay = Duration.milliseconds(500)
     /// How long an event loop may take to reply to an interruption before it counts as blocked.
     private static let eventLoopTimeout = Duration.seconds(3)
+    /// How long after a child's SIGTERM the worker's own may arrive.
+    private static let workerSignalDelay = Duration.seconds(1)
 
     /// Raises an exception in a running job, or withdraws one that waits. A job that was already signalled is not
     /// interrupted again.
@@ -59,7 +61,7 @@ extension PythonPool {
         guard job.role == .asyncTasks || !kind.runsOneTaskPerChild else { return }
         Task { [self] in
             try? await Task.sleep(for: Self.exitLimit)
-            await reportAbandoned(job)
+            await escalateIfStillRunning(job)
         }
     }
 
@@ -83,14 +85,14 @@ extension PythonPool {
 
     /// Handles a SIGTERM that a child has received from another process. The child ends as under Celery, unless the
     /// worker gets the signal too within a second, because a service manager is signalling every process.
-    func signalled(_ id: Int, during number: UInt32) {
+    func childWasSignalled(_ id: Int, during number: UInt32) {
         let job = state.withLock { state -> PythonJob? in
             guard !state.isEnding, let position = state[.tasks].position(of: id) else { return nil }
             state[.tasks].children[position].isRetiring = true
             return state[.tasks].children[position].jobs[number]
         }
         Task { [self] in
-            try? await Task.sleep(for: .seconds(1))
+            try? await Task.sleep(for: Self.workerSignalDelay)
             guard !state.withLock(\.isEnding) else { return }
             if let job { interrupt(job, .stop) }
             maintain()
@@ -135,14 +137,16 @@ extension PythonPool {
         for interruption: PythonFrame.Interruption,
         isExclusive: Bool
     ) -> (order: PythonFrame.Interruption, signal: Int32?) {
-        switch (interruption, isExclusive) {
-        case (.signal(SIGUSR1), false): (.softLimit, nil)
-        case (.signal, false): (.stop, nil)
-        case (_, false): (interruption, nil)
-        case (.signal(let number), _) where kind.forks || number == SIGKILL: (interruption, number)
-        case (.stop, _) where kind.forks: (.signal(Self.stopSignal), Self.stopSignal)
+        guard isExclusive else {
+            guard case .signal(let number) = interruption else { return (interruption, nil) }
+            return (number == SIGUSR1 ? .softLimit : .stop, nil)
+        }
+
+        switch interruption {
+        case .signal(let number) where kind.forks || number == SIGKILL: return (interruption, number)
+        case .stop where kind.forks: return (.signal(Self.stopSignal), Self.stopSignal)
         // The solo pool's process is the main process, to which a signal means something else.
-        default: (interruption, PythonSignal.readSocket)
+        default: return (interruption, PythonSignal.readSocket)
         }
     }
 
@@ -163,7 +167,7 @@ extension PythonPool {
 
     /// Logs an abandoned job that is still running beside others. A child of async tasks is retired, and is killed if
     /// its event loop is blocked.
-    private func reportAbandoned(_ job: PythonJob) async {
+    private func escalateIfStillRunning(_ job: PythonJob) async {
         let fork = state.withLock { state -> Fork? in
             guard let position = state[job.role].position(of: job) else { return nil }
             if kind.forks { state[job.role].children[position].isRetiring = true }
@@ -177,8 +181,12 @@ extension PythonPool {
         let remedy = kind.forks ? "its child is replaced when its other tasks have finished" : "it keeps its slot"
         logger.error("\(Self.stillRunningText(job)); \(remedy), and its process is killed if it blocks the event loop")
         maintain()
+        await killWhenEventLoopBlocks(fork, running: job)
+    }
 
-        // The loop replies to each interruption. While it does, its other tasks can finish.
+    /// Interrupts a job until it ends. The loop replies to each interruption, and while it does, its other tasks can
+    /// finish.
+    private func killWhenEventLoopBlocks(_ fork: Fork, running job: PythonJob) async {
         while isRunning(job) {
             job.state.withLock { $0.hasCalled = false }
             send(.stop, to: job)

@@ -21,7 +21,7 @@ package final class PythonPool: Sendable {
         var host: Host?
         /// The heartbeat interval in milliseconds, which the `connected` order carries. Nil while the worker is
         /// disconnected.
-        var connection: UInt32?
+        var heartbeatMilliseconds: UInt32?
         var lastChildID = 0
         /// When the request began that is blocking the main process. Nil unless it has exceeded `handlerLimit`.
         var blockedSince: MonotonicTime?
@@ -47,6 +47,16 @@ package final class PythonPool: Sendable {
         subscript(role: PythonRole) -> PythonChildGroup {
             _read { yield groups[Int(role.rawValue)] }
             _modify { yield &groups[Int(role.rawValue)] }
+        }
+
+        /// The children that run tasks.
+        var taskChildren: [PythonChildGroup.Child] { self[.tasks].children + self[.asyncTasks].children }
+        /// Whether every role has a child, or needs none.
+        var isServing: Bool { groups.allSatisfy(\.isServing) }
+
+        /// Marks all children of these roles as retiring.
+        mutating func retire(_ roles: [PythonRole]) {
+            for role in roles { self[role].retireAll() }
         }
     }
 
@@ -118,7 +128,16 @@ package final class PythonPool: Sendable {
         while let (job, fork) = state.withLock({ $0[role].assignNext() }) { begin(job, on: fork) }
     }
 
-    private func begin(_ job: PythonJob, on fork: Fork) {
+    /// The child that has the job, or nil if the job is waiting or has ended.
+    func fork(running job: PythonJob) -> Fork? {
+        state.withLock { state in
+            guard let position = state[job.role].position(of: job) else { return nil }
+            return state[job.role].children[position].fork
+        }
+    }
+
+    /// Starts a job on the child that was reserved for it, if its observer agrees.
+    func begin(_ job: PythonJob, on fork: Fork) {
         guard let observer = job.observer else { return hand(job, to: fork) }
         observer.willBegin(job) { [self] mayBegin in
             if mayBegin {
@@ -151,7 +170,7 @@ package final class PythonPool: Sendable {
             return state.signal
         }
         if let signal { return send(.signal(signal), to: job) }
-        if job.run?.state.withLock({ $0.stop != nil }) == true { job.interrupt() }
+        if job.run?.stopReason != nil { job.interrupt() }
     }
 
     /// Withdraws the tasks that wait for a child, and accepts no more.
@@ -164,107 +183,5 @@ package final class PythonPool: Sendable {
         }
         for job in jobs { job.finish(.withdrawn) }
         dispatch(.helper)
-    }
-
-    // MARK: Reports of children
-
-    /// Handles a frame from the child with this ID.
-    func received(_ bytes: [UInt8], from id: Int, _ role: PythonRole) {
-        var frame = PoolFrameReader(bytes)
-        guard let report = frame.byte().flatMap(PythonFrame.Report.init), let number = frame.uint32() else {
-            return killForInvalidFrame(id, role)
-        }
-        switch report {
-        case .ready:
-            // In this report, the number is 1 if the app records its own spans.
-            if number == 1 { isInstrumented.store(true, ordering: .relaxed) }
-            becameReady(id, role)
-        case .finished: finished(id, role)
-        case .signalled: signalled(id, during: number)
-        case .end:
-            guard let end = PythonJobResult(&frame) else { return killForInvalidFrame(id, role) }
-            jobEnded(number, as: end, in: id, role)
-        case .outcome:
-            guard PythonJobResult(&frame) != nil else { return killForInvalidFrame(id, role) }
-            taskEnded(number, in: id, role)
-        case .call: receivedCall(&frame, forJob: number, in: id, role)
-        }
-    }
-
-    private func receivedCall(_ frame: inout PoolFrameReader, forJob number: UInt32, in id: Int, _ role: PythonRole) {
-        let job = state.withLock { state -> PythonJob? in
-            guard let position = state[role].position(of: id) else { return nil }
-            return state[role].children[position].jobs[number]
-        }
-        job?.state.withLock { $0.hasCalled = true }
-        guard let job, let json = frame.content() else { return }
-
-        var attachments: [[UInt8]] = []
-        while let attachment = frame.content() { attachments.append(attachment) }
-        job.observer?.job(job, didCall: json, attachments: attachments)
-    }
-
-    /// Handles the end of an async task whose background work still runs. The job no longer blocks the event loop, so
-    /// its child can take other jobs.
-    private func taskEnded(_ number: UInt32, in id: Int, _ role: PythonRole) {
-        state.withLock { state in
-            guard let position = state[role].position(of: id) else { return }
-            state[role].children[position].jobs[number]?.state.withLock { $0.hasTaskEnded = true }
-            state[role].children[position].overdue.remove(number)
-        }
-        dispatch(role)
-    }
-
-    /// Finishes a job, recycles its child if that is due, and starts the next job.
-    private func jobEnded(_ number: UInt32, as end: PythonJobResult, in id: Int, _ role: PythonRole) {
-        let recycles = kind.forks && role != .helper
-        let isTooLarge = recycles && exceedsMemoryLimit(id, role)
-        var child: Fork?
-        let (job, isRetiring, next) = state.withLock { state -> (PythonJob?, Bool, (PythonJob, Fork)?) in
-            guard let position = state[role].position(of: id) else { return (nil, false, nil) }
-            let job = state[role].removeJob(number, at: position)
-            if end.measurement != nil { child = state[role].children[position].fork }
-
-            let hasReachedTaskLimit = state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
-            let isDue = isTooLarge || hasReachedTaskLimit
-            let shouldRecycle = isDue && state[role].mayRecycle(at: position)
-            // After `SystemExit` the state of a process is unknown.
-            let hasExited = end.kind == .exited && state[role].isExclusive
-            if recycles, shouldRecycle || hasExited, !state[role].children[position].isRetiring {
-                state[role].children[position].isRetiring = true
-                if shouldRecycle {
-                    state.counts.recycled += 1
-                    let flags = PythonFrame.Interruption.recycle.flags
-                    state[role].children[position].fork.send(PythonFrame.order(.interrupt, job: number, flags: flags))
-                }
-            }
-            return (job, state[role].children[position].isRetiring, state[role].assignNext())
-        }
-
-        if let job, let measurement = end.measurement, let child { job.record(measurement, in: child) }
-        job?.finish(.reported(end))
-        if let (job, fork) = next { begin(job, on: fork) }
-        if role == .asyncTasks { dispatch(role) }
-        if isRetiring { maintain() }
-    }
-
-    private func exceedsMemoryLimit(_ id: Int, _ role: PythonRole) -> Bool {
-        guard let limit = settings.maxMemoryPerChild else { return false }
-        let pid = state.withLock { state -> Int32? in
-            guard let position = state[role].position(of: id), !state[role].children[position].isRetiring else {
-                return nil
-            }
-            return state[role].mayRecycle(at: position, ending: 1) ? state[role].children[position].fork.pid : nil
-        }
-        guard let used = pid.flatMap(ChildProcess.residentKiB), used > limit else { return false }
-        logger.warning("child process exiting after exceeding memory limit (\(used)KiB / \(limit)KiB)")
-        return true
-    }
-
-    /// Kills a child that has sent an invalid frame, probably because a task has written to its socket.
-    private func killForInvalidFrame(_ id: Int, _ role: PythonRole) {
-        logger.error("a Python child sent an invalid frame and is killed; a task may have used its socket")
-        let fork = state.withLock { state in state[role].children.first { $0.id == id }?.fork }
-        fork?.kill()
     }
 }

@@ -17,7 +17,7 @@ final class PythonPublisher: EngineComponent {
         let declarations: String
 
         /// - Parameter attachments: The properties, as the app's transport encodes them, and the body.
-        init(_ call: CallFields, _ attachments: [[UInt8]]) throws {
+        init(_ call: CallFields, attachments: [[UInt8]]) throws {
             guard attachments.count == 2 else { throw CallFields.Invalid(description: "the call has no message") }
             id = try call.text("task_id")
             task = try call.text("task")
@@ -103,8 +103,8 @@ final class PythonPublisher: EngineComponent {
     /// Makes a message's declarations, unless they were made before. A declaration that the broker rejects is only
     /// logged, because the message may have a route anyway.
     private func declare(_ json: String, again: Bool) async throws(BrokerError) {
-        guard again || !declared.withLock({ $0.contains(json) }), let fields = try? JSONParser.parse(Array(json.utf8))
-        else { return }
+        if !again, declared.withLock({ $0.contains(json) }) { return }
+        guard let fields = try? JSONParser.parse(Array(json.utf8)) else { return }
 
         do throws(BrokerError) {
             try await MessageTopology(declarations: fields).declare(with: celery)

@@ -22,15 +22,14 @@ final class PythonRunner: TaskRunner {
         let acksLate = run.known.rules.delivery == .atLeastOnce
         switch await executor.run(run, flags: flags(of: run), start: start) {
         case .reported(let result) where result.kind == .unstored:
-            return RunReport(
-                acksLate ? .crashed(result.text) : .failed(.runtimeError(result.text), traceback: result.traceback)
-            )
+            if acksLate { return RunReport(.crashed(result.text)) }
+            return RunReport(.failed(.runtimeError(result.text), traceback: result.traceback))
         case .reported(let job):
-            if !job.result.isEmpty { storeIfTerminationWasHandled(job.result, run) }
+            if !job.result.isEmpty { storeIfTerminationWasHandled(job.result, of: run) }
             return job.report
         case .notStarted: return start.report(ofUnstarted: run)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
-        case .lost where run.state.withLock({ $0.stop == .shutdown }): return RunReport(.interrupted)
+        case .lost where run.stopReason == .shutdown: return RunReport(.interrupted)
         case .outOfMemory(let text) where acksLate: return RunReport(.crashed(text))
         case .lost(let text), .outOfMemory(let text): return RunReport(.failed(.workerLost(text), traceback: ""))
         }
@@ -52,7 +51,7 @@ final class PythonRunner: TaskRunner {
 
     /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the
     /// REVOKED.
-    private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) {
+    private func storeIfTerminationWasHandled(_ result: [UInt8], of run: TaskRun) {
         guard run.state.withLock({ $0.isSettled }) else { return }
         let services = start.services
         let runs = start.runs
@@ -60,7 +59,7 @@ final class PythonRunner: TaskRunner {
         services.broker.inBackground(services.clock) {
             // Celery's backend does not store REVOKED atomically, so wait until the revocation has been settled.
             while runs.running.contains(run) { try? await services.clock.sleep(for: .milliseconds(10)) }
-            guard case .terminated = run.state.withLock({ $0.stop }) else { return }
+            guard case .terminated = run.stopReason else { return }
             await services.retrier.briefly("storing the result of \(run.message.label)") {
                 try await services.backend?.store(document, for: run.message)
             }

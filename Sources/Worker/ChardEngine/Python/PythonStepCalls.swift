@@ -17,6 +17,39 @@ final class PythonStepCalls: Sendable {
 
     private enum Action: String { case begin, finish, leave, doubt }
 
+    /// The reply to a call.
+    private enum Reply {
+        case mayRun
+        case isRunning
+        case inDoubt
+        case done(json: String)
+        /// The reply to `leave` and `doubt`, which has no value.
+        case recorded
+
+        static func done(_ result: [UInt8]) throws -> Self {
+            .done(json: try PythonCalls.json(result, of: "the step's result"))
+        }
+
+        var endsStep: Bool {
+            switch self {
+            case .done, .recorded: true
+            case .mayRun, .isRunning, .inDoubt: false
+            }
+        }
+
+        var value: CeleryValue {
+            switch self {
+            case .mayRun: ["state": "run"]
+            case .isRunning: ["state": "wait"]
+            case .inDoubt: ["state": "doubt"]
+            case .done(let json): ["state": "done", "json": .string(json)]
+            case .recorded: .null
+            }
+        }
+    }
+
+    private static let maxLifetimeSeconds = 1e9
+
     private let context: TaskContext
     /// The open steps by the number of their attempt. Nil when the task has ended.
     private let openSteps = Mutex<[Int: OpenStep]?>([:])
@@ -39,9 +72,9 @@ final class PythonStepCalls: Sendable {
         let attempt = try existing?.attempt ?? makeAttempt(call)
         let task = Task { [self] () async throws -> CeleryValue in
             _ = await existing?.lastCall?.result
-            let reply = try await Self.perform(action, call, attempt)
-            if action != .begin || reply["state"] == "done" { openSteps.withLock { $0?[number] = nil } }
-            return reply
+            let reply = try await Self.perform(action, of: attempt, call: call)
+            if reply.endsStep { openSteps.withLock { $0?[number] = nil } }
+            return reply.value
         }
 
         let hasEnded = openSteps.withLock { openSteps in
@@ -68,8 +101,6 @@ final class PythonStepCalls: Sendable {
         }
     }
 
-    private static let maxLifetimeSeconds = 1e9
-
     private func makeAttempt(_ call: CallFields) throws -> StepAttempt {
         let seconds = try call.required("lifetime") { value -> Double? in
             guard let seconds = value.doubleValue, seconds > 0 else { return nil }
@@ -78,27 +109,19 @@ final class PythonStepCalls: Sendable {
         return try StepAttempt(call.text("step"), lifetime: .seconds(seconds), scope: call.choice("scope"), in: context)
     }
 
-    private static func perform(
-        _ action: Action,
-        _ call: CallFields,
-        _ attempt: StepAttempt
-    ) async throws -> CeleryValue {
+    private static func perform(_ action: Action, of attempt: StepAttempt, call: CallFields) async throws -> Reply {
         switch action {
         case .begin:
             switch try await attempt.begin(hadNoEffect: call.flag("had_no_effect")) {
-            case .mayRun: return ["state": "run"]
-            case .isRunning: return ["state": "wait"]
-            case .inDoubt: return ["state": "doubt"]
-            case .done(let result): return try doneReply(result)
+            case .mayRun: return .mayRun
+            case .isRunning: return .isRunning
+            case .inDoubt: return .inDoubt
+            case .done(let result): return try .done(result)
             }
-        case .finish: return try doneReply(await attempt.finish(Array(call.text("json").utf8)))
+        case .finish: return try .done(await attempt.finish(Array(call.text("json").utf8)))
         case .leave: await attempt.leave()
         case .doubt: await attempt.doubt(cause: try call.text("cause"))
         }
-        return .null
-    }
-
-    private static func doneReply(_ result: [UInt8]) throws -> CeleryValue {
-        ["state": "done", "json": .string(try PythonCalls.json(result, of: "the step's result"))]
+        return .recorded
     }
 }

@@ -111,6 +111,9 @@ struct Line {
     var isFair: Bool { key.line.keyed?.fair != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     var isEmpty: Bool { held.isEmpty && fetched.isEmpty && !isParked }
+    /// Whether the line's messages wait for their rate limit in the prefetch window, and are never parked.
+    @inline(__always)
+    var waitsInWindow: Bool { needs?.waitsInWindow ?? false }
 
     /// The message that starts next. Nil if the line is empty, or that message is parked.
     var first: Entry? { fetched.first ?? (isParkedNext ? nil : held.first) }
@@ -144,12 +147,12 @@ struct Line {
         guard fetched.isEmpty, let first else { return .parked }
         if first.rank == .due { return .due }
         // Whether a backlog is parked yet must not change its turn.
-        return isLimited && needs?.waitsInWindow != true ? .parked : .queued(number: first.number)
+        return isLimited && !waitsInWindow ? .parked : .queued(number: first.number)
     }
 
     var counts: Counts {
         guard isLimited else { return Counts(forSlot: held.count) }
-        if needs?.waitsInWindow == true { return Counts(forLimit: held.count, inWindow: held.count) }
+        if waitsInWindow { return Counts(forLimit: held.count, inWindow: held.count) }
         return Counts(forSlot: state == .ready ? held.count : 0, forLimit: held.count)
     }
 

@@ -11,7 +11,7 @@ import Synchronization
 /// In kombu's order, messages start in the order of their fetches. Within one fetch, a message's own priority counts
 /// before that of its queue.
 ///
-/// Arguments with the label `lane` are the index of a queue.
+/// In this type, a `lane` is the index of a queue.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the turn of a line.
     package struct Entry: Sendable {
@@ -178,16 +178,14 @@ package struct PriorityDispatch {
         order = queues.indices.sorted { (queues[$0].priority, -$0) > (queues[$1].priority, -$1) }
     }
 
-    mutating func add(_ entry: consuming Entry, lane queueIndex: Int) {
+    mutating func add(_ entry: consuming Entry, lane: Int) {
         waitingCount += 1
-        queues[queueIndex].add(entry)
+        queues[lane].add(entry)
     }
 
     /// Puts messages back at the front of their queue. They keep their numbers.
-    mutating func prepend(_ entries: [Entry], lane queueIndex: Int) {
-        queues[queueIndex].waiting.prepend(contentsOf: entries)
-        queues[queueIndex].count += entries.count
-        queues[queueIndex].announced = 0
+    mutating func prepend(_ entries: [Entry], lane: Int) {
+        queues[lane].prepend(entries)
         waitingCount += entries.count
     }
 
@@ -199,9 +197,9 @@ package struct PriorityDispatch {
     }
 
     /// Returns the next entry number of a queue, for a message that waits elsewhere.
-    mutating func nextNumber(lane queueIndex: Int) -> Int {
-        queues[queueIndex].added += 1
-        return queues[queueIndex].added
+    mutating func nextNumber(lane: Int) -> Int {
+        queues[lane].added += 1
+        return queues[lane].added
     }
 
     /// Whether a line may keep a free slot, because only queued entries are waiting, and its turn may pass them.
@@ -215,20 +213,20 @@ package struct PriorityDispatch {
         }
     }
 
-    func freeSlots(_ queueIndex: Int) -> Int {
-        max(0, min(queues[queueIndex].slots - queues[queueIndex].running, totalSlots - runningCount))
+    func freeSlots(_ lane: Int) -> Int {
+        max(0, min(queues[lane].slots - queues[lane].running, totalSlots - runningCount))
     }
 
-    func load(lane index: Int) -> LaneLoad {
+    func load(lane: Int) -> LaneLoad {
         // This runs in every iteration of the consumer loop, so it avoids copying the `QueueDispatch`.
-        let isFull = queues[index].running >= queues[index].slots
+        let isFull = queues[lane].running >= queues[lane].slots
         return LaneLoad(
-            waiting: waiting(lane: index),
-            oldest: queues[index].count == 0 ? nil : queues[index].oldestArrival,
-            running: queues[index].running,
-            freeSlots: freeSlots(index),
-            starts: queues[index].starts,
-            progress: isFull ? queues[index].starts : startCount
+            waiting: waiting(lane: lane),
+            oldest: queues[lane].count == 0 ? nil : queues[lane].oldestArrival,
+            running: queues[lane].running,
+            freeSlots: freeSlots(lane),
+            starts: queues[lane].starts,
+            progress: isFull ? queues[lane].starts : startCount
         )
     }
 
@@ -241,75 +239,74 @@ package struct PriorityDispatch {
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots else { return nil }
         if queues.count > 1, let kombuOrder { rankQueues(by: kombuOrder) }
-        guard let queueIndex = choose() else { return nil }
+        guard let lane = choose() else { return nil }
 
         for other in queues.indices {
             let step = queues[other].count > 0 ? 1 : 0
             queues[other].passedOver += step
-            queues[other].outranked = queues[other].rank == queues[queueIndex].rank ? 0 : queues[other].outranked + step
+            queues[other].outranked = queues[other].rank == queues[lane].rank ? 0 : queues[other].outranked + step
         }
 
-        queues[queueIndex].passedOver = 0
-        queues[queueIndex].running += 1
-        queues[queueIndex].starts += 1
+        queues[lane].passedOver = 0
+        queues[lane].running += 1
+        queues[lane].starts += 1
         waitingCount -= 1
         runningCount += 1
         startCount += 1
-        return (queues[queueIndex].removeNext(now: now, slots: min(queues[queueIndex].slots, totalSlots)), queueIndex)
+        return (queues[lane].removeNext(now: now, slots: min(queues[lane].slots, totalSlots)), lane)
     }
 
     /// Charges a task's time in its slot to the shares that it has competed for.
-    mutating func charge(_ contest: Entry.Contest, lane queueIndex: Int, now: MonotonicTime) {
+    mutating func charge(_ contest: Entry.Contest, lane: Int, now: MonotonicTime) {
         if let isDue = contest.isDue {
-            queues[queueIndex].share.charge(now.nanoseconds(since: contest.start), isDue: isDue)
+            queues[lane].share.charge(now.nanoseconds(since: contest.start), isDue: isDue)
         }
         guard let share = contest.share else { return }
-        let waiting = queues[queueIndex].count
-        queues[queueIndex].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
+        let waiting = queues[lane].count
+        queues[lane].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
     }
 
     /// The index of the share that would get a slot first.
-    func first(of shares: [Share], lane queueIndex: Int, now: MonotonicTime) -> Int? {
-        queues[queueIndex].shares.first(of: shares, at: now)
+    func first(of shares: [Share], lane: Int, now: MonotonicTime) -> Int? {
+        queues[lane].shares.first(of: shares, at: now)
     }
 
     /// Frees a slot.
-    mutating func finished(lane queueIndex: Int) {
-        queues[queueIndex].running -= 1
+    mutating func finished(lane: Int) {
+        queues[lane].running -= 1
         runningCount -= 1
     }
 
     /// Takes a slot for a run that had lent its own, even if none is free.
-    mutating func resumed(lane queueIndex: Int) {
-        queues[queueIndex].running += 1
+    mutating func resumed(lane: Int) {
+        queues[lane].running += 1
         runningCount += 1
     }
 
     /// Keeps a partition's messages from passing one that waits in a line. That line's turn still starts.
-    mutating func setHeldBack(_ isHeldBack: Bool, lane queueIndex: Int) {
-        queues[queueIndex].access = isHeldBack ? .none : .all
+    mutating func setHeldBack(_ isHeldBack: Bool, lane: Int) {
+        queues[lane].access = isHeldBack ? .none : .all
     }
 
-    mutating func setSlots(_ slots: Int, lane queueIndex: Int) { queues[queueIndex].slots = max(1, slots) }
+    mutating func setSlots(_ slots: Int, lane: Int) { queues[lane].slots = max(1, slots) }
     mutating func setTotalSlots(_ slots: Int) { totalSlots = max(1, slots) }
 
     var queueIndices: Range<Int> { queues.indices }
     var turnCount: Int { queues.reduce(0) { $0 + $1.turnCount } }
 
-    func waiting(lane queueIndex: Int) -> Int { queues[queueIndex].count - queues[queueIndex].turnCount }
-    func turns(lane queueIndex: Int) -> Int { queues[queueIndex].turnCount }
-    func fairTurns(lane queueIndex: Int) -> Int { queues[queueIndex].fairTurns.count }
-    func slots(lane queueIndex: Int) -> Int { queues[queueIndex].slots }
-    func running(lane queueIndex: Int) -> Int { queues[queueIndex].running }
+    func waiting(lane: Int) -> Int { queues[lane].count - queues[lane].turnCount }
+    func turns(lane: Int) -> Int { queues[lane].turnCount }
+    func fairTurns(lane: Int) -> Int { queues[lane].fairTurns.count }
+    func slots(lane: Int) -> Int { queues[lane].slots }
+    func running(lane: Int) -> Int { queues[lane].running }
 
     /// The messages that have not started, queue by queue. Due messages come first, and then the others in their order.
     func waitingEntries(limit: Int) -> [(entry: Entry, lane: Int)] {
         var entries: [(entry: Entry, lane: Int)] = []
-        for queueIndex in queues.indices where entries.count < limit {
-            entries += queues[queueIndex].due.lazy.filter { $0.rank != .turn }.prefix(limit - entries.count).map {
-                ($0, queueIndex)
-            }
-            entries += queues[queueIndex].waiting.prefix(limit - entries.count).map { ($0, queueIndex) }
+        for lane in queues.indices where entries.count < limit {
+            let due = queues[lane].due.lazy.filter { $0.rank != .turn }
+            entries += due.prefix(limit - entries.count).map { ($0, lane) }
+            entries += queues[lane].waiting.prefix(limit - entries.count).map { ($0, lane) }
         }
         return entries
     }
@@ -318,22 +315,21 @@ package struct PriorityDispatch {
     /// examines a limited number of messages in each queue, because a million may be waiting.
     mutating func announceWaiting(limit: Int, _ announce: (inout Entry, _ lane: Int) -> Void) {
         var count = 0
-        for queueIndex in queues.indices {
+        for lane in queues.indices {
             // In a queue that requires screening, `Screening` announces some messages itself.
-            let end =
-                queues[queueIndex].access == .screened ? queues[queueIndex].screened : queues[queueIndex].waiting.count
-            for index in (min(queues[queueIndex].announced, end)..<end).prefix(Self.scansPerAnnouncement * limit) {
-                if !queues[queueIndex].waiting[index].isAnnounced {
-                    guard queues[queueIndex].waiting[index].wasSeen else {
-                        queues[queueIndex].waiting[index].wasSeen = true
+            let end = queues[lane].access == .screened ? queues[lane].screened : queues[lane].waiting.count
+            for index in (min(queues[lane].announced, end)..<end).prefix(Self.scansPerAnnouncement * limit) {
+                if !queues[lane].waiting[index].isAnnounced {
+                    guard queues[lane].waiting[index].wasSeen else {
+                        queues[lane].waiting[index].wasSeen = true
                         continue
                     }
                     guard count < limit else { return }
                     count += 1
-                    queues[queueIndex].waiting[index].isAnnounced = true
-                    announce(&queues[queueIndex].waiting[index], queueIndex)
+                    queues[lane].waiting[index].isAnnounced = true
+                    announce(&queues[lane].waiting[index], lane)
                 }
-                if index == queues[queueIndex].announced { queues[queueIndex].announced += 1 }
+                if index == queues[lane].announced { queues[lane].announced += 1 }
             }
         }
     }
@@ -341,15 +337,8 @@ package struct PriorityDispatch {
     /// Removes the messages that have not started, of one queue or of all. Turns stay.
     mutating func removeWaiting(lane only: Int?) -> [(entry: Entry, lane: Int)] {
         var removed: [(entry: Entry, lane: Int)] = []
-        for queueIndex in queues.indices where only == nil || only == queueIndex {
-            removed += (queues[queueIndex].due.filter { $0.rank != .turn } + queues[queueIndex].waiting).map {
-                ($0, queueIndex)
-            }
-            queues[queueIndex].due.removeAll { $0.rank != .turn }
-            queues[queueIndex].waiting = []
-            queues[queueIndex].count = queues[queueIndex].turnCount
-            queues[queueIndex].announced = 0
-            queues[queueIndex].screened = 0
+        for lane in queues.indices where only == nil || only == lane {
+            removed += queues[lane].removeMessages().map { ($0, lane) }
         }
         waitingCount -= removed.count
         return removed
@@ -358,31 +347,32 @@ package struct PriorityDispatch {
     /// Updates the rank of each queue's next task, and whether the queue must wait for an earlier fetch.
     private mutating func rankQueues(by scale: PriorityScale) {
         let oldest = queues.lazy.filter(\.canStart).map(\.firstArrival).min()
-        for queueIndex in queues.indices where queues[queueIndex].canStart {
-            queues[queueIndex].taskRank = queues[queueIndex].nextTaskRank(on: scale)
-            queues[queueIndex].isBehind = queues[queueIndex].firstArrival != oldest && !queues[queueIndex].mayPass
+        for lane in queues.indices where queues[lane].canStart {
+            queues[lane].taskRank = queues[lane].nextTaskRank(on: scale)
+            queues[lane].isBehind = queues[lane].firstArrival != oldest && !queues[lane].mayPass
         }
     }
 
     /// Whether a queue goes before one that is earlier in `order`. Queues of the same rank take turns, and share one
     /// starvation limit.
-    private func passes(_ queueIndex: Int, _ earlier: Int) -> Bool {
-        if queues[queueIndex].rank == queues[earlier].rank {
-            return queues[queueIndex].passedOver > queues[earlier].passedOver
+    private func goesFirst(_ lane: Int, before earlier: Int) -> Bool {
+        if queues[lane].rank == queues[earlier].rank {
+            return queues[lane].passedOver > queues[earlier].passedOver
         }
-        return queues[queueIndex].rank < queues[earlier].rank
-            ? isOverdue(queueIndex, beside: earlier) : !isOverdue(earlier, beside: queueIndex)
+        if queues[lane].rank < queues[earlier].rank { return isStarved(lane, comparedTo: earlier) }
+        return !isStarved(earlier, comparedTo: lane)
     }
 
-    private func isOverdue(_ lower: Int, beside higher: Int) -> Bool {
+    /// Whether a queue has reached the starvation limit, while one of a higher rank has not.
+    private func isStarved(_ lower: Int, comparedTo higher: Int) -> Bool {
         queues[lower].outranked >= Self.patience && queues[higher].outranked < Self.patience
     }
 
     /// The queue whose entry starts next.
     private func choose() -> Int? {
         var best: Int?
-        for queueIndex in order where queues[queueIndex].canStart && !queues[queueIndex].isBehind {
-            if best.map({ passes(queueIndex, $0) }) ?? true { best = queueIndex }
+        for lane in order where queues[lane].canStart && !queues[lane].isBehind {
+            if best.map({ goesFirst(lane, before: $0) }) ?? true { best = lane }
         }
         return best
     }

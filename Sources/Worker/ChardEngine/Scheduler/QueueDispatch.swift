@@ -144,6 +144,25 @@ struct QueueDispatch {
         }
     }
 
+    /// Puts messages back at the front. They keep their numbers.
+    mutating func prepend(_ entries: [Entry]) {
+        waiting.prepend(contentsOf: entries)
+        count += entries.count
+        announced = 0
+    }
+
+    /// Removes and returns all messages, the due ones first. Turns stay.
+    mutating func removeMessages() -> [Entry] {
+        var messages: [Entry] = due.filter { $0.rank != .turn }
+        messages += waiting
+        due.removeAll { $0.rank != .turn }
+        waiting = []
+        count = turnCount
+        announced = 0
+        screened = 0
+        return messages
+    }
+
     /// Removes a line's turn if it has the position of a message, and returns whether it had.
     mutating func removeTurn(of key: LineKey) -> Bool {
         if let index = queuedTurns.firstIndex(where: { $0.turn?.key == key }) {
@@ -221,8 +240,9 @@ struct QueueDispatch {
         let turns = fairTurns.prefix(PriorityDispatch.maxRivals).compactMap { $0.turn?.share }
         let index = (shares.first(of: rivals + turns, at: now) ?? 0) - rivals.count
 
-        let share = index < 0 ? rivals[0] : turns[index]
-        var entry = index < 0 ? removeInOrder() : fairTurns.remove(at: index)
+        let haveOthersWon = index < 0
+        let share = haveOthersWon ? rivals[0] : turns[index]
+        var entry = haveOthersWon ? removeInOrder() : fairTurns.remove(at: index)
         shares.begin(share, at: now)
         entry.contest = Entry.Contest(start: now, share: share)
         return entry

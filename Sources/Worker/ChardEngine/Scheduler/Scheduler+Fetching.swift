@@ -66,9 +66,9 @@ extension Scheduler {
     mutating func fetchAheadIfQuick(_ line: inout Line) {
         let previousStart = exchange(&line.lastStart, with: now)
         let isQuick = previousStart.map { now < $0.advanced(by: Self.shortTime) } ?? false
-        guard isQuick, line.wasLastRunShort, line.isFair, line.resources.isEmpty, let holdingQueue = line.holdingQueue,
-            line.fetched.count + line.fetchesAhead < dispatch.slots(lane: line.key.lane)
-        else { return }
+        guard isQuick, line.wasLastRunShort, line.isFair, line.resources.isEmpty else { return }
+        guard let holdingQueue = line.holdingQueue else { return }
+        guard line.fetched.count + line.fetchesAhead < dispatch.slots(lane: line.key.lane) else { return }
 
         line.fetchesAhead += 1
         let fetch = Fetch(key: line.key, holdingQueue: holdingQueue, arrivals: line.arrivals, isAhead: true)
@@ -77,9 +77,8 @@ extension Scheduler {
 
     /// When the line's first fetched message must go back to the broker.
     func expiry(ofFetchedIn line: Line) -> MonotonicTime? {
-        line.fetched.first?.receivedAt?.advanced(
-            by: line.resources.isEmpty ? Self.maxFetchedAheadTime : Self.maxHoldTime
-        )
+        guard let receivedAt = line.fetched.first?.receivedAt else { return nil }
+        return receivedAt.advanced(by: line.resources.isEmpty ? Self.maxFetchedAheadTime : Self.maxHoldTime)
     }
 
     mutating func returnFetchedIfExpired(_ line: inout Line) {

@@ -13,6 +13,9 @@ extension Scheduler {
         return load
     }
 
+    private func counts(of key: LineKey) -> Line.Counts { lines[key]?.counts ?? Line.Counts() }
+
+    /// Up to `limit` messages that have not started: first those without needs, and then those in lines.
     func entries(limit: Int) -> [(entry: Entry, lane: Int)] {
         var entries = dispatch.waitingEntries(limit: limit)
         for key in keys() where entries.count < limit {
@@ -29,7 +32,7 @@ extension Scheduler {
         var removed = dispatch.removeWaiting(lane: queueIndex)
         guard !lines.isEmpty || !resources.isEmpty else { return removed }
 
-        for key in keys(in: queueIndex) where isAll || lines[key]?.counts.forSlot ?? 0 > 0 {
+        for key in keys(in: queueIndex) where isAll || counts(of: key).forSlot > 0 {
             var line = take(key)
             let entries = isAll ? removeMessages(of: &line) : Array(exchange(&line.held, with: []))
             removed += entries.map { ($0, key.lane) }
@@ -64,7 +67,7 @@ extension Scheduler {
     /// Removes the newest messages of each line that waits in the queue's prefetch window, keeping the fraction `part`.
     mutating func removeFromWindow(lane queueIndex: Int, keeping part: Double) -> [Entry] {
         var removed: [Entry] = []
-        for key in keys(in: queueIndex) where lines[key]?.counts.inWindow ?? 0 > 0 {
+        for key in keys(in: queueIndex) where counts(of: key).inWindow > 0 {
             var line = take(key)
             let leaving = line.held.count - Int((Double(line.held.count) * part).rounded(.up))
             removed += line.held.suffix(leaving)
@@ -76,7 +79,7 @@ extension Scheduler {
 
     /// The name of a task that waits for its rate limit in the queue's prefetch window.
     func taskInWindow(lane queueIndex: Int) -> String? {
-        for key in keys(in: queueIndex) where lines[key]?.counts.inWindow ?? 0 > 0 {
+        for key in keys(in: queueIndex) where counts(of: key).inWindow > 0 {
             if case .rate(let task, _) = key.line { return task }
         }
         return nil

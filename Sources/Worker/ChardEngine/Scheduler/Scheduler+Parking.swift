@@ -67,9 +67,10 @@ extension Scheduler {
     private func mayPark(_ line: Line) -> Bool {
         let facts = facts(of: line.key.lane)
         if line.key.line.isPause { return facts.mayPark }
-        guard facts.mayPark, !facts.isOrdered, line.needs?.waitsInWindow != true else { return false }
+        guard facts.mayPark, !facts.isOrdered, !line.waitsInWindow else { return false }
         if case .waiting = line.state { return true }
-        return line.isFair ? facts.readsAhead : line.isLimited || line.isParked || !facts.hasTurns
+        if line.isFair { return facts.readsAhead }
+        return line.isLimited || line.isParked || !facts.hasTurns
     }
 
     private func isDueForParking(_ line: Line) -> Bool {
@@ -81,22 +82,21 @@ extension Scheduler {
         if line.isLimited, waitsTooLong(line) { return true }
 
         guard let state = queues[queueIndex], let backlog = state.backlog, backlog.isSlow else { return false }
-        return blocksWindow(line, state, facts) || dominatesBacklog(line, backlog, facts)
+        return blocksWindow(line, of: state, facts: facts) || dominatesBacklog(line, of: backlog, facts: facts)
     }
 
     /// Whether a limited line keeps other tasks out of the prefetch window.
-    private func blocksWindow(_ line: Line, _ state: QueueState, _ facts: QueueTraits) -> Bool {
+    private func blocksWindow(_ line: Line, of state: QueueState, facts: QueueTraits) -> Bool {
         let queueIndex = line.key.lane
         let isClogged = facts.window > 0 && state.counts.forLimit * 2 >= facts.window
         guard line.isLimited, isClogged else { return false }
-        let leavesSlotIdle =
-            dispatch.freeSlots(queueIndex) > 0
-            && dispatch.waiting(lane: queueIndex) + dispatch.turns(lane: queueIndex) == 0
+        let waitingForSlot = dispatch.waiting(lane: queueIndex) + dispatch.turns(lane: queueIndex)
+        let leavesSlotIdle = dispatch.freeSlots(queueIndex) > 0 && waitingForSlot == 0
         return line.joined >= Self.longLine || leavesSlotIdle
     }
 
     /// Whether a fair line has so much of a busy queue's backlog that it hides the messages of other keys.
-    private func dominatesBacklog(_ line: Line, _ backlog: Backlog, _ facts: QueueTraits) -> Bool {
+    private func dominatesBacklog(_ line: Line, of backlog: Backlog, facts: QueueTraits) -> Bool {
         let queueIndex = line.key.lane
         guard line.isFair, facts.readsAhead, dispatch.freeSlots(queueIndex) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero
@@ -151,10 +151,8 @@ extension Scheduler {
 
     private mutating func watchBacklog(of queueIndex: Int) {
         guard queues[queueIndex]?.backlog == nil else { return }
-        queues[queueIndex, default: QueueState()].backlog = Backlog(
-            time: now,
-            starts: dispatch.load(lane: queueIndex).starts
-        )
+        let backlog = Backlog(time: now, starts: dispatch.load(lane: queueIndex).starts)
+        queues[queueIndex, default: QueueState()].backlog = backlog
         deadlines.set(.queue(queueIndex), to: now.advanced(by: Self.reviewInterval))
     }
 
@@ -168,27 +166,33 @@ extension Scheduler {
         let starts = dispatch.load(lane: queueIndex).starts
         let wasParking = previous.hasParked || previous.parkingCount > 0
         if previous.isWide, !wasParking || isFull(queueIndex) { setWide(false, lane: queueIndex) }
-        queues[queueIndex]?.backlog?.isSlow =
-            now > previous.time.advanced(by: Self.moveTime * (starts - previous.starts))
+        let timeToPark = Self.moveTime * (starts - previous.starts)
+        queues[queueIndex]?.backlog?.isSlow = now > previous.time.advanced(by: timeToPark)
         queues[queueIndex]?.backlog?.time = now
         queues[queueIndex]?.backlog?.starts = starts
         queues[queueIndex]?.backlog?.hasParked = false
         if hasManyKeys { queues[queueIndex]?.backlog?.waited = [:] }
 
-        var reviewed = 0
-        for _ in 0..<count where reviewed < Self.linesPerReview {
-            guard let next = queues[queueIndex]?.backlog?.parkable.popFirst(),
-                lines[next.key]?.review?.number == next.number
-            else { continue }
-            reviewed += 1
-            review(next.key)
-        }
-
-        if wasParking || reviewed > 0 || queues[queueIndex]?.backlog?.parkable.isEmpty == false {
+        let reviewed = reviewLines(of: queueIndex, listed: count)
+        let isListEmpty = queues[queueIndex]?.backlog?.parkable.isEmpty ?? true
+        if wasParking || reviewed > 0 || !isListEmpty {
             deadlines.set(.queue(queueIndex), to: now.advanced(by: Self.reviewInterval))
         } else {
             queues[queueIndex]?.backlog = nil
         }
+    }
+
+    /// Reviews up to `linesPerReview` of the first `count` listed lines, and returns how many it has reviewed.
+    private mutating func reviewLines(of queueIndex: Int, listed count: Int) -> Int {
+        var reviewed = 0
+        for _ in 0..<count where reviewed < Self.linesPerReview {
+            guard let next = queues[queueIndex]?.backlog?.parkable.popFirst() else { continue }
+            // The line may have left the list since, or have been listed again under another number.
+            guard lines[next.key]?.review?.number == next.number else { continue }
+            reviewed += 1
+            review(next.key)
+        }
+        return reviewed
     }
 
     /// Parks a line if that is due, and otherwise adds to its key's waiting time.
@@ -204,18 +208,16 @@ extension Scheduler {
 
     /// Widens a queue's window once a whole window of its messages has been parked.
     private mutating func widenIfStreaming(_ queueIndex: Int) {
-        guard let backlog = queues[queueIndex]?.backlog, !backlog.isWide,
-            let prefetch = facts(of: queueIndex).widensFrom
-        else {
-            return
-        }
+        guard let backlog = queues[queueIndex]?.backlog, !backlog.isWide else { return }
+        guard let prefetch = facts(of: queueIndex).widensFrom else { return }
         if backlog.parkedCount >= prefetch, !isFull(queueIndex) { setWide(true, lane: queueIndex) }
     }
 
     /// Whether as many messages wait for a slot as a normal window holds.
     private func isFull(_ queueIndex: Int) -> Bool {
-        dispatch.screenedCount(lane: queueIndex) + (queues[queueIndex]?.counts.forSlot ?? 0) >= facts(of: queueIndex)
-            .widensFrom ?? 0
+        let waitingInLines = queues[queueIndex]?.counts.forSlot ?? 0
+        let normalWindow = facts(of: queueIndex).widensFrom ?? 0
+        return dispatch.screenedCount(lane: queueIndex) + waitingInLines >= normalWindow
     }
 
     private mutating func setWide(_ isWide: Bool, lane queueIndex: Int) {

@@ -9,6 +9,8 @@ extension Scheduler {
     /// For this long, a concurrency slot passes from task to task without the store. Then other workers get their
     /// chance.
     private static let passingTime = Duration.milliseconds(250)
+    /// A line whose messages no other worker can run asks again after a tenth of its wait, but not sooner than this.
+    private static let minRecheckInterval = Duration.milliseconds(10)
 
     /// Changes a resource's state. A resource is stored only while it is in use.
     mutating func update(_ name: FlowLine, _ change: (inout Resource) -> Void) {
@@ -54,7 +56,8 @@ extension Scheduler {
             block(name, for: min(time, max(Self.recheckInterval, waited)), expecting: time, askedAt: request)
         case .full(let name) where facts(of: line.key.lane).isOrdered || !facts(of: line.key.lane).mayPark:
             // The worker that frees the slot cannot run this message, so the slot stays free until this one asks.
-            block(name, for: min(max(.milliseconds(10), waited / 10), Self.recheckInterval), askedAt: request)
+            let delay = min(max(Self.minRecheckInterval, waited / 10), Self.recheckInterval)
+            block(name, for: delay, askedAt: request)
         case .full(let name):
             block(name, for: Self.recheckInterval / 2, askedAt: request)
             // The store may be keeping the slot for another queue, whose line asks next.
@@ -105,7 +108,7 @@ extension Scheduler {
     /// of another queue is woken too, so that the first does not hold it up.
     mutating func wakeWaiters(of name: FlowLine) {
         var busyQueues: Set<Int> = []
-        while let key = nextWaiter(of: name, besides: busyQueues) {
+        while let key = nextWaiter(of: name, excluding: busyQueues) {
             var line = take(key)
             removeWaiter(&line)
             settle(line)
@@ -121,14 +124,13 @@ extension Scheduler {
 
     /// The line to wake next. Queues take turns. Within a queue, due tasks go before their rate limit's backlog, and
     /// then priority and fairness decide.
-    private func nextWaiter(of name: FlowLine, besides busyQueues: Set<Int>) -> LineKey? {
-        guard let resource = resources[name], resource.isAvailable,
-            let queueIndex = resource.waiters.first(where: { !busyQueues.contains($0.key.lane) })?.key.lane
-        else { return nil }
+    private func nextWaiter(of name: FlowLine, excluding busyQueues: Set<Int>) -> LineKey? {
+        guard let resource = resources[name], resource.isAvailable else { return nil }
+        guard let first = resource.waiters.first(where: { !busyQueues.contains($0.key.lane) }) else { return nil }
 
-        let rivals = Array(
-            resource.waiters.lazy.filter { $0.key.lane == queueIndex }.prefix(PriorityDispatch.maxRivals)
-        )
+        let queueIndex = first.key.lane
+        let waitersOfQueue = resource.waiters.lazy.filter { $0.key.lane == queueIndex }
+        let rivals = Array(waitersOfQueue.prefix(PriorityDispatch.maxRivals))
         let due = rivals.first { waiter in
             guard case .rate(_, let isDue) = waiter.key.line else { return false }
             return isDue
@@ -143,9 +145,8 @@ extension Scheduler {
     /// Frees a concurrency slot, or keeps it for a message that can use it, which saves two requests to the store.
     mutating func release(_ slot: Holds.Slot, lane queueIndex: Int) {
         let resource = resources[slot.line]
-        let isWanted =
-            resource?.waiters.isEmpty == false
-            || lines[LineKey(lane: queueIndex, line: slot.line)]?.wantsTurn(at: now) == true
+        let hasNoWaiters = resource?.waiters.isEmpty ?? true
+        let isWanted = !hasNoWaiters || wantsTurn(LineKey(lane: queueIndex, line: slot.line))
         let mayPass = now < Self.expiry(of: slot) && slot.taken?.limit == resource?.limit && isOpen(queueIndex)
         guard isWanted, mayPass else { return actions.append(.free(slot, lane: queueIndex)) }
 
@@ -156,6 +157,8 @@ extension Scheduler {
         deadlines.set(.resource(slot.line), to: Self.expiry(of: slot))
         toWake.append(slot.line)
     }
+
+    private func wantsTurn(_ key: LineKey) -> Bool { lines[key]?.wantsTurn(at: now) ?? false }
 
     /// Wakes the waiters of a slot that the store has freed.
     mutating func freed(_ slot: Holds.Slot, lane queueIndex: Int, holdingQueue: Int?) {

@@ -7,25 +7,28 @@ extension Scheduler {
     static let shortTime = Duration.milliseconds(100)
     /// No slot is kept for a token that is further away.
     private static let maxKeepTime = Duration.seconds(10)
+    /// A line keeps a slot for this many times as long as it has waited for one.
+    private static let keepTimeFactor = 3
 
     /// Starts a turn that has a slot. The turn requests a permit, starts a message, or ends because its line cannot
     /// move.
     mutating func begin(_ turn: Turn) {
         var line = take(turn.key)
         line.state = .idle
-        noteWait(of: turn, &line)
+        compensateWait(of: turn, in: &line)
         if !line.wantsTurn(at: now) || obstacle(of: line) != nil {
             keepSlotIfOwed(to: line)
             toWake += line.resources
         } else if line.resources.isEmpty {
             startFirst(&line)
         } else {
-            actions.append(.proceed(.acquire(request(for: &line))))
+            actions.append(.proceed(.acquire(beginRequest(for: &line))))
         }
         settle(line)
     }
 
-    private mutating func request(for line: inout Line) -> Request {
+    /// Creates a line's request for a permit, and records that it is under way.
+    private mutating func beginRequest(for line: inout Line) -> Request {
         var request = Request(key: line.key, cost: line.first?.needs?.cost, sequence: sequence())
         request.catchesUpFrom = line.catchesUpFrom
         request.isFirst =
@@ -52,7 +55,7 @@ extension Scheduler {
                 resource.limit = slot.taken?.limit
             }
         }
-        end(request, &line)
+        endRequest(of: &line)
         line.maxAsking += 1
         line.place = nil
         startFirst(&line)
@@ -62,13 +65,13 @@ extension Scheduler {
     mutating func refuse(_ request: Request, _ refusal: Refusal) {
         var line = take(request.key)
         apply(refusal, to: &line, askedAt: request.sequence)
-        end(request, &line)
+        endRequest(of: &line)
         keepSlotIfOwed(to: line)
         settle(line)
     }
 
     /// Records that a request is no longer under way.
-    private mutating func end(_ request: Request, _ line: inout Line) {
+    private mutating func endRequest(of line: inout Line) {
         line.asking -= 1
         for name in line.resources { update(name) { $0.asking -= 1 } }
         toWake += line.resources
@@ -112,12 +115,12 @@ extension Scheduler {
     ///
     /// A rate limit allows no burst, so the starts that the line has missed behind slow tasks are lost. Its tasks are
     /// older than those in the queue, so it then keeps a slot for three times as long as it has waited.
-    private func noteWait(of turn: Turn, _ line: inout Line) {
+    private func compensateWait(of turn: Turn, in line: inout Line) {
         guard now > turn.time.advanced(by: Self.shortTime) else { return }
         line.catchesUpFrom = now
         let lost = Duration.nanoseconds(now.nanoseconds(since: max(turn.time, line.lastEnd)))
         guard line.key.line.isRate, lost > Self.shortTime, now >= line.keepsSlotUntil else { return }
-        line.keepsSlotUntil = now.advanced(by: lost * 3)
+        line.keepsSlotUntil = now.advanced(by: lost * Self.keepTimeFactor)
     }
 
     /// Takes a slot for a line that may keep one, if its next token is expected soon.

@@ -50,7 +50,7 @@ struct SessionAccess {
         let ticket = await ticket()
         let loaded = try await waitingForRedis { _ in try await storage.load(id, checking: write) }
         host.count(\.misses)
-        remember(loaded.document, timeToLive: loaded.timeToLive, ticket)
+        remember(loaded.document, timeToLive: loaded.timeToLive, ticket: ticket)
         return loaded
     }
 
@@ -59,12 +59,6 @@ struct SessionAccess {
     }
 
     // MARK: Writing
-
-    /// Counts a write that `load` has found to be applied, and passes the document on.
-    func skipped(_ document: StateDocument?) -> StateDocument? {
-        noteSkipped()
-        return document
-    }
 
     /// Applies a write.
     ///
@@ -86,21 +80,22 @@ struct SessionAccess {
     func commit(_ write: TaskWrite) async throws -> TaskWrite.Outcome {
         let ticket = await ticket()
         var written: (document: StateDocument, timeToLive: Duration?)?
-        defer { remember(written?.document, timeToLive: written?.timeToLive, ticket) }
-        let outcome = try await fenced(write)
+        defer { remember(written?.document, timeToLive: written?.timeToLive, ticket: ticket) }
+        let outcome = try await sendFenced(write)
         switch outcome {
         case .applied(let version, let timeToLive):
             host.count(\.writes)
             if case .write(let data) = write.action {
                 written = (StateDocument(name: id, version: version, data: data), timeToLive)
             }
-        case .duplicate: noteSkipped()
+        case .duplicate: reportSkippedWrite()
         case .refused, .missing, .stale: break
         }
         return outcome
     }
 
-    private func noteSkipped() {
+    /// Counts and logs a write that an earlier delivery has applied.
+    func reportSkippedWrite() {
         host.count(\.duplicates)
         context.logger.info("skipped a write to \(key), because this task has already made it")
     }
@@ -108,29 +103,31 @@ struct SessionAccess {
     /// Sends a write with the partition's fence. The true owner's fence can be behind for one heartbeat, or after
     /// Redis's clock was set back. So a worker that still has the message waits for its next heartbeats before it
     /// throws `staleOwner`.
-    private func fenced(_ write: TaskWrite) async throws -> TaskWrite.Outcome {
+    private func sendFenced(_ write: TaskWrite) async throws -> TaskWrite.Outcome {
         var write = write
         let clock = context.services.clock
         let settings = context.services.configuration.catalogue.partitions ?? PartitionSettings()
+        let retryDelay = settings.heartbeat / 4
         var waited = Duration.zero
         while true {
-            if partition != nil, isTakenOver { throw stale() }
+            if partition != nil, isTakenOver { throw reportTakeover() }
             write.fence = partition.map(host.fence(ofPartition:)) ?? 0
             let outcome = try await waitingForRedis { isResent in
                 if isResent, write.identity.delivery == .first { write.identity.delivery = .resent }
                 return try await storage.commit(id, write)
             }
             guard case .stale = outcome else { return outcome }
-            guard waited < settings.expires, !isTakenOver else { throw stale() }
-            try await clock.sleep(for: settings.heartbeat / 4)
-            waited += settings.heartbeat / 4
+            guard waited < settings.expires, !isTakenOver else { throw reportTakeover() }
+            try await clock.sleep(for: retryDelay)
+            waited += retryDelay
         }
     }
 
     /// Whether the broker or the lease has given the message to another worker.
     private var isTakenOver: Bool { context.run.known.rules.delivery != .atMostOnce && !context.run.delivery.isCurrent }
 
-    private func stale() -> SharedStateError {
+    /// Counts a takeover by another worker, and returns the error to throw.
+    private func reportTakeover() -> SharedStateError {
         host.count(\.stale)
         return SharedStateError(
             .staleOwner,
@@ -149,16 +146,19 @@ struct SessionAccess {
         while true {
             do {
                 return try await request(isResent)
-            } catch StateError.redis(_, let error)
-                where error != .cancelled && error != .closed && (partition != nil || !ErrorKind(error).needsOperator)
-            {
+            } catch StateError.redis(_, let error) where shouldWait(after: error) {
                 context.services.celery.troubles.note("using a session", error)
             }
             isResent = true
             await backoff.sleep(context.services.clock)
             try context.checkCancellation()
-            if isTakenOver { throw stale() }
+            if isTakenOver { throw reportTakeover() }
         }
+    }
+
+    private func shouldWait(after error: RedisError) -> Bool {
+        guard error != .cancelled, error != .closed else { return false }
+        return partition != nil || !ErrorKind(error).needsOperator
     }
 
     private func ticket() async -> SessionCache.Ticket? {
@@ -167,7 +167,7 @@ struct SessionAccess {
     }
 
     /// Caches a document that was read or written. Without a document or a ticket, the cached one is dropped.
-    private func remember(_ document: StateDocument?, timeToLive: Duration?, _ ticket: SessionCache.Ticket?) {
+    private func remember(_ document: StateDocument?, timeToLive: Duration?, ticket: SessionCache.Ticket?) {
         guard let cache else { return }
         guard let document, let ticket else { return cache.sessions.invalidate(id) }
         cache.sessions.store(document, timeToLive: timeToLive, ticket)

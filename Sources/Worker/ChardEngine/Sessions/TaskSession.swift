@@ -57,8 +57,8 @@ public struct TaskSession: Sendable {
         _ change: (inout Value) throws -> Void
     ) async throws -> Versioned<Value> {
         // A skipped write counts as made even if its value cannot be returned, so that error is thrown afterwards.
-        let result: Result<Versioned<Value>, any Error> = try await writing(.update, step) { access, identity in
-            try await applyUpdate(default: initial, ttl: ttl, access, identity, change)
+        let result: Result<Versioned<Value>, any Error> = try await writing(.update, step: step) { access, identity in
+            try await applyUpdate(default: initial, ttl: ttl, in: access, as: identity, change)
         }
         return try result.get()
     }
@@ -69,8 +69,8 @@ public struct TaskSession: Sendable {
     private func applyUpdate<Value: Codable>(
         default initial: Value,
         ttl: Expiry,
-        _ access: SessionAccess,
-        _ identity: TaskWrite.Identity,
+        in access: SessionAccess,
+        as identity: TaskWrite.Identity,
         _ change: (inout Value) throws -> Void
     ) async throws -> Result<Versioned<Value>, any Error> {
         var cached = identity.delivery == .first ? access.cached() : nil
@@ -79,7 +79,10 @@ public struct TaskSession: Sendable {
             var document = cached
             if cached == nil {
                 let loaded = try await access.load(checking: identity)
-                if loaded.isApplied { return Self.currentValue(of: access.skipped(loaded.document), access) }
+                if loaded.isApplied {
+                    access.reportSkippedWrite()
+                    return Self.currentValue(of: loaded.document, in: access)
+                }
                 document = loaded.document
             }
 
@@ -98,7 +101,7 @@ public struct TaskSession: Sendable {
             let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
             switch try await access.commit(write) {
             case .applied(let version, _): return .success(Versioned(value: value, version: version))
-            case .duplicate: return Self.currentValue(of: try await access.load().document, access)
+            case .duplicate: return Self.currentValue(of: try await access.load().document, in: access)
             case .refused, .missing, .stale: await Conflicts.pause(after: attempt)
             }
         }
@@ -108,7 +111,7 @@ public struct TaskSession: Sendable {
     /// The value that an update returns if an earlier delivery has applied it.
     private static func currentValue<Value: Codable>(
         of document: StateDocument?,
-        _ access: SessionAccess
+        in access: SessionAccess
     ) -> Result<Versioned<Value>, any Error> {
         guard let document else { return .failure(updatedAndDeleted(access.key)) }
         do throws(StateError) {
@@ -124,7 +127,7 @@ public struct TaskSession: Sendable {
     /// - Throws: `exists` if the session exists.
     @discardableResult
     public func create(_ value: some Encodable, ttl: Expiry = .default, step: String = "") async throws -> Int {
-        try await store(.create, value, if: .absent, ttl, step)
+        try await store(.create, value, if: .absent, ttl: ttl, step: step)
     }
 
     /// Stores a value.
@@ -143,7 +146,7 @@ public struct TaskSession: Sendable {
         ttl: Expiry = .default,
         step: String = ""
     ) async throws -> Int {
-        try await store(.write, value, if: version.map { .version($0) } ?? .any, ttl, step)
+        try await store(.write, value, if: version.map { .version($0) } ?? .any, ttl: ttl, step: step)
     }
 
     /// Deletes the session.
@@ -152,7 +155,7 @@ public struct TaskSession: Sendable {
     /// - Throws: `conflict` if `version` is given and another one is stored.
     @discardableResult
     public func delete(ifVersion version: Int? = nil, step: String = "") async throws -> Bool {
-        try await writing(.delete, step) { access, identity in
+        try await writing(.delete, step: step) { access, identity in
             let write = TaskWrite(.delete, if: version.map { .version($0) } ?? .any, ttl: .standard, identity: identity)
             return try await access.apply(write) != nil
         }
@@ -163,7 +166,7 @@ public struct TaskSession: Sendable {
     /// - Returns: Whether the session exists.
     @discardableResult
     public func expire(_ ttl: Expiry, step: String = "") async throws -> Bool {
-        try await writing(.expire, step) { access, identity in
+        try await writing(.expire, step: step) { access, identity in
             try await access.apply(TaskWrite(.expire, if: .any, ttl: try ttl.lifetime, identity: identity)) != nil
         }
     }
@@ -176,7 +179,7 @@ public struct TaskSession: Sendable {
             let isOneSeries = !step.isEmpty || origin?.operation != nil
             let operations: [WriteNumbers.Operation] = isOneSeries ? [.update] : [.update, .write]
             for operation in operations {
-                let identity = context.run.nextWrite(in: series(operation, step, of: access.key))
+                let identity = context.run.nextWrite(in: series(operation, step: step, of: access.key))
                 guard identity.delivery != .first, try await access.load(checking: identity).isApplied else { continue }
                 if !isOneSeries { stopComparing(access) }
                 return true
@@ -197,10 +200,10 @@ public struct TaskSession: Sendable {
         _ operation: WriteNumbers.Operation,
         _ value: some Encodable,
         if condition: TaskWrite.Condition,
-        _ ttl: Expiry,
-        _ step: String
+        ttl: Expiry,
+        step: String
     ) async throws -> Int {
-        try await writing(operation, step) { access, identity in
+        try await writing(operation, step: step) { access, identity in
             let data = try access.storage.json(value, of: access.id)
             let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
             guard let version = try await access.apply(write) else { throw StateError.missing(key: access.key) }
@@ -211,20 +214,20 @@ public struct TaskSession: Sendable {
     /// The innermost `once` step that the caller is inside of, or an empty string.
     var enclosingStep: String { origin?.within ?? TaskContext.enclosingSteps.last ?? "" }
 
-    private func series(_ operation: WriteNumbers.Operation, _ step: String, of key: String) -> WriteNumbers.Series {
+    private func series(_ operation: WriteNumbers.Operation, step: String, of key: String) -> WriteNumbers.Series {
         WriteNumbers.Series(key: key, operation: origin?.operation ?? operation, step: step, within: enclosingStep)
     }
 
     /// Calls `body` with the identity of the task's next write of this operation or step.
     private func writing<Result>(
         _ operation: WriteNumbers.Operation,
-        _ step: String,
+        step: String,
         _ body: (SessionAccess, TaskWrite.Identity) async throws -> Result
     ) async throws -> Result {
         try await using { access in
             await context.run.prepareWrite(to: access, context.services)
             if origin == nil, step.isEmpty { try await rejectOtherWrite(before: operation, access) }
-            let series = series(operation, step, of: access.key)
+            let series = series(operation, step: step, of: access.key)
             return try await context.run.numberingWrite(in: series) { try await body(access, $0) }
         }
     }

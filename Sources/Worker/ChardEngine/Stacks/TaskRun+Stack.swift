@@ -10,7 +10,7 @@ extension TaskRun {
         guard known.rules.isPython else {
             return TaskStack(note: "Only Python tasks have a stack, and this is not one.")
         }
-        return await (process as? PythonJob)?.stack() ?? TaskStack(note: "The task's code is not running now.")
+        return await (process as? PythonJob)?.readStack() ?? TaskStack(note: "The task's code is not running now.")
     }
 }
 
@@ -23,7 +23,7 @@ extension PythonJob {
     }
 
     /// The job's stack, or nil if no child has the job.
-    fileprivate func stack() async -> TaskStack? {
+    fileprivate func readStack() async -> TaskStack? {
         guard let owner = child, let pid = owner.fork.pid else { return nil }
         let finding = await owner.stacks?.find(number, in: pid)
         // The job may have ended during the request.
@@ -31,20 +31,20 @@ extension PythonJob {
         switch finding {
         case nil:
             let limit = StackProbe.timeout.secondsText
-            return TaskStack(
-                note: "Process \(pid) has not answered within \(limit) s. It may be stopped or overloaded."
-            )
+            let note = "Process \(pid) has not answered within \(limit) s. It may be stopped or overloaded."
+            return TaskStack(note: note)
         case .answer(let frames, _) where frames.isEmpty:
             return TaskStack(note: "The task's code is about to start, or has returned.")
         case .answer(let frames, let isOnLoop):
-            return stack(frames, isOnLoop ? "The event loop cannot run other tasks until this code awaits." : nil)
+            let note = isOnLoop ? "The event loop cannot run other tasks until this code awaits." : nil
+            return makeStack(of: frames, note: note)
         case .dump(let dump, let runner):
-            return stack(in: dump, runner: runner, others: jobs.filter { $0 != number })
+            return extractStack(from: dump, runner: runner, others: jobs.filter { $0 != number })
         }
     }
 
     /// Picks the job's frames from the stacks of all threads.
-    private func stack(in dump: StackDump, runner: String, others: [UInt32]) -> TaskStack {
+    private func extractStack(from dump: StackDump, runner: String, others: [UInt32]) -> TaskStack {
         var note = "C code in this process is holding the GIL."
         var frames = dump.threads[runner]
         if role == .asyncTasks {
@@ -53,15 +53,15 @@ extension PythonJob {
             let isAmbiguous = others.contains { $0 % StackDump.marks == number % StackDump.marks }
             frames = isAmbiguous ? nil : dump.frames(ofJob: number)
         }
-        return frames.map { stack($0, note) } ?? TaskStack(note: "\(note) The task's stack cannot be read meanwhile.")
+        guard let frames else { return TaskStack(note: "\(note) The task's stack cannot be read meanwhile.") }
+        return makeStack(of: frames, note: note)
     }
 
-    private func stack(_ frames: [TaskStack.Frame], _ note: String?) -> TaskStack {
-        let names = [run?.message.task ?? "", pool.app.program.app]
-        return TaskStack(
-            python: frames,
-            packages: names.map { String($0.prefix { $0 != "." && $0 != ":" }) },
-            note: note
-        )
+    private func makeStack(of frames: [TaskStack.Frame], note: String?) -> TaskStack {
+        let packages = [run?.message.task ?? "", pool.app.program.app].map(Self.topLevelPackage)
+        return TaskStack(python: frames, packages: packages, note: note)
     }
+
+    /// The first part of a name such as `shop.tasks.send` or `shop:app`.
+    private static func topLevelPackage(of name: String) -> String { String(name.prefix { $0 != "." && $0 != ":" }) }
 }

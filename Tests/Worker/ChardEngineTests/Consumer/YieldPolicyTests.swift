@@ -27,10 +27,10 @@ struct YieldPolicyTests {
     /// Yields at 100 ms, and moves `moved` messages.
     private func yielding(moved: Int = 6) -> [Row] {
         [
-            (0, .looked, load(waiting: 6), []),
-            (99, .looked, load(waiting: 6), []),
-            (100, .looked, load(waiting: 6), count),
-            (100, .looked, load(waiting: 6), []),
+            (0, .tick, load(waiting: 6), []),
+            (99, .tick, load(waiting: 6), []),
+            (100, .tick, load(waiting: 6), count),
+            (100, .tick, load(waiting: 6), []),
             (100, .counted(messages: 0, consumers: 2), load(waiting: 6), checkForCelery),
             (100, noCelery, load(waiting: 6), [.cancelConsumer, .ask(.giveAway)]),
             (100, .moved(moved), load(), []),
@@ -52,18 +52,18 @@ struct YieldPolicyTests {
     }
 
     @Test func aLaneThatMakesProgressIsNotChecked() {
-        check((0..<20).map { ($0 * 90, .looked, load(waiting: 6, starts: 2 + $0), []) }, deadline: 1810)
+        check((0..<20).map { ($0 * 90, .tick, load(waiting: 6, starts: 2 + $0), []) }, deadline: 1810)
     }
 
     @Test func aLaneThatHasYieldedTakesOnlyWhatItCanStart() {
         check(
             yielding() + [
-                (120, .looked, load(running: 1), [.subscribe(window: 1)]),
-                (121, .looked, load(starts: 3), []),
+                (120, .tick, load(running: 1), [.subscribe(window: 1)]),
+                (121, .tick, load(starts: 3), []),
                 // The running task fills the window.
-                (130, .looked, load(running: 1, starts: 3), []),
-                (155, .looked, load(running: 1, starts: 3), [.subscribe(window: 1)]),
-                (200, .looked, load(running: 1, starts: 3), []),
+                (130, .tick, load(running: 1, starts: 3), []),
+                (155, .tick, load(running: 1, starts: 3), [.subscribe(window: 1)]),
+                (200, .tick, load(running: 1, starts: 3), []),
             ]
         )
     }
@@ -71,9 +71,9 @@ struct YieldPolicyTests {
     @Test(arguments: [(6, 11), (40, 42)]) func quickTasksWidenTheWindow(moved: Int, starts: Int) {
         check(
             yielding(moved: moved) + [
-                (120, .looked, load(running: 0), [.subscribe(window: 2)]),
-                (130, .looked, load(running: 0, starts: starts - 1), []),
-                (131, .looked, load(running: 0, starts: starts), [.subscribe(window: 0)]),
+                (120, .tick, load(running: 0), [.subscribe(window: 2)]),
+                (130, .tick, load(running: 0, starts: starts - 1), []),
+                (131, .tick, load(running: 0, starts: starts), [.subscribe(window: 0)]),
             ]
         )
     }
@@ -81,8 +81,8 @@ struct YieldPolicyTests {
     @Test func aBacklogWidensTheWindow() {
         check(
             yielding(moved: 1) + [
-                (200, .looked, load(starts: 3), [.subscribe(window: 1)]),
-                (1000, .looked, load(starts: 3), count),
+                (200, .tick, load(starts: 3), [.subscribe(window: 1)]),
+                (1000, .tick, load(starts: 3), count),
                 (1000, .counted(messages: 17, consumers: 2), load(starts: 3), [.subscribe(window: 0)]),
             ]
         )
@@ -91,7 +91,7 @@ struct YieldPolicyTests {
     @Test func aQueueKeepsOneConsumer() {
         check(
             yielding() + [
-                (150, .looked, load(), count),
+                (150, .tick, load(), count),
                 (150, .counted(messages: 6, consumers: 0), load(), [.subscribe(window: 1)]),
             ]
         )
@@ -101,15 +101,15 @@ struct YieldPolicyTests {
         let busy = load(waiting: 6)
         check(
             [
-                (0, .looked, busy, []),
-                (100, .looked, busy, count),
+                (0, .tick, busy, []),
+                (100, .tick, busy, count),
                 (100, .counted(messages: 0, consumers: 1), busy, []),
-                (850, .looked, busy, count),
+                (850, .tick, busy, count),
                 (850, .counted(messages: 5, consumers: 2), busy, []),
-                (1600, .looked, busy, count),
+                (1600, .tick, busy, count),
                 (1600, .counted(messages: 0, consumers: 2), busy, checkForCelery),
                 (1600, .checkedForCelery(isFound: true), busy, []),
-                (1600, .looked, busy, []),
+                (1600, .tick, busy, []),
             ],
             deadline: 2350
         )
@@ -118,8 +118,8 @@ struct YieldPolicyTests {
     @Test func aLongStallLeavesDueTasksToOthers() {
         let busy = load(waiting: 6)
         check([
-            (0, .looked, busy, []),
-            (1000, .looked, busy, count),
+            (0, .tick, busy, []),
+            (1000, .tick, busy, count),
             (1000, .counted(messages: 5, consumers: 2), busy, checkForCelery),
             (1000, noCelery, busy, [.cancelConsumer]),
         ])
@@ -128,14 +128,14 @@ struct YieldPolicyTests {
     @Test func aMessageThatHasWaitedForLongCountsAsAStall() {
         var slow = load(waiting: 6)
         slow.oldest = Self.time(-2000)
-        check([(0, .looked, slow, count)])
+        check([(0, .tick, slow, count)])
     }
 
     @Test(arguments: [(false, 5150), (true, 3_600_150)]) func aFailureEndsTheYield(isDenied: Bool, next: Int) {
         let rows: [Row] = [
-            (150, .looked, load(), count),
+            (150, .tick, load(), count),
             (150, .failed(isDenied: isDenied), load(), [.subscribe(window: 1)]),
-            (150, .looked, load(waiting: 1), []),
+            (150, .tick, load(waiting: 1), []),
         ]
         check(yielding() + rows, deadline: next)
     }
@@ -143,20 +143,20 @@ struct YieldPolicyTests {
     @Test func rateLimitedTasksAreSharedWithANewConsumer() {
         let limited = load(running: 0, rateLimited: 6)
         check([
-            (0, .looked, limited, count),
+            (0, .tick, limited, count),
             (0, .counted(messages: 0, consumers: 1), limited, []),
-            (749, .looked, limited, []),
-            (750, .looked, limited, count),
+            (749, .tick, limited, []),
+            (750, .tick, limited, count),
             (750, .counted(messages: 0, consumers: 2), limited, checkForCelery),
             (750, noCelery, limited, [.cancelConsumer, .ask(.shareRateLimited(keeping: 0.5))]),
-            (750, .looked, limited, [.subscribe(window: 2)]),
+            (750, .tick, limited, [.subscribe(window: 2)]),
             (750, .moved(3), limited, []),
-            (1500, .looked, limited, count),
+            (1500, .tick, limited, count),
             (1500, .counted(messages: 0, consumers: 2), limited, []),
             // A backlog gives the third consumer its share.
-            (2250, .looked, limited, count),
+            (2250, .tick, limited, count),
             (2250, .counted(messages: 9, consumers: 3), limited, []),
-            (3000, .looked, load(running: 0, rateLimited: 1), []),
+            (3000, .tick, load(running: 0, rateLimited: 1), []),
         ])
     }
 }

@@ -15,14 +15,14 @@ struct FlowStateTests {
     }
 
     @Test func aForgottenQueueIsOpenedAgain() async throws {
-        gate.learn("a")
+        gate.markRegistered("a")
         try await confirmation { opened in try await gate.opening("a", wasKnown: true) { opened() } }
     }
 
     @Test func aQueueIsKnownOnlyOnceRedisHasIt() async throws {
         try? await gate.opening("a", wasKnown: false) { throw CancellationError() }
-        #expect(gate.known.isEmpty)
-        try await gate.opening("a", wasKnown: false) { #expect(gate.known.isEmpty) }
-        #expect(gate.known == ["a"])
+        #expect(gate.registeredQueues.isEmpty)
+        try await gate.opening("a", wasKnown: false) { #expect(gate.registeredQueues.isEmpty) }
+        #expect(gate.registeredQueues == ["a"])
     }
 }
