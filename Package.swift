@@ -355,7 +355,7 @@ let luaFiles: [String: String] = [
     """,
     "ChardEngine": "nonce_claim rate_ledger rate_refund rate_take",
     "ChardGateway": """
-    abandon_tasks admit_tasks claim_expiry_checks claim_process_key claim_webhook_attempts claim_webhook_checks clock
+    abandon_tasks admit_tasks claim_expiry_checks claim_process_key claim_webhook_attempts claim_webhook_checks
     confirm_tasks count_process count_request count_usage drop_webhooks enqueue_webhook list_replicas move_tasks
     padded_time recent_report refund_process refund_usage register_webhooks report_replica rotate_api_key
     schedule_expiry_checks schedule_webhook settle_tasks settle_webhook store_app_state

@@ -2,8 +2,7 @@ import ChardRedis
 
 /// The gateway's Redis scripts. Each is a file in the folder `Lua`, which describes its arguments and its reply.
 enum GatewayScripts {
-    static let library = LuaLibrary(includes: [
-        "clock": PackageResources.clock_lua,
+    static let library = LuaLibrary.standard.adding([
         "count_usage": PackageResources.count_usage_lua,
         "padded_time": PackageResources.padded_time_lua,
         "recent_report": PackageResources.recent_report_lua,

@@ -21,11 +21,8 @@ enum DocumentTasks<Kind: DocumentKind> {
 
         register("read", in: celery) { id, _, _, _ in try await read(id, from: store) }
 
-        register("write", positional: ["data"], keywords: ["if_version", "ttl"], in: celery) {
-            id,
-            document,
-            arguments,
-            _ in
+        let writeOptions = ["if_version", "ttl"]
+        register("write", positional: ["data"], keywords: writeOptions, in: celery) { id, document, arguments, _ in
             let data = try arguments.value("data")
             let expectedVersion = try arguments.integer("if_version")
             let version = try await document.write(data, ifVersion: expectedVersion, ttl: arguments.expiry())

@@ -5,23 +5,6 @@ import ChardIO
 /// As with every other setting, reading also validates: the connection is added to `WorkerConfiguration.connections`,
 /// and a `tls` block for a plain URL is reported.
 extension SettingsReader {
-    /// The server that an HTTP client's URL names.
-    private enum HTTPServer {
-        /// The URL is missing or invalid, which the caller reports.
-        case unknown
-        case plain(hosts: [String])
-        case encrypted(hosts: [String])
-
-        init(isTLS: Bool?, host: String?) {
-            guard let isTLS else {
-                self = .unknown
-                return
-            }
-            let hosts = host.map { [$0] } ?? []
-            self = isTLS ? .encrypted(hosts: hosts) : .plain(hosts: hosts)
-        }
-    }
-
     /// Reads the settings of an HTTP client for an `http://` or `https://` URL.
     ///
     /// - Parameters:
@@ -48,19 +31,10 @@ extension SettingsReader {
         fix: String = "use https://"
     ) -> HTTPClientSettings {
         let block = block ?? tlsBlock()
-        registerConnection(to: HTTPServer(isTLS: isTLS, host: host), key: key, block: block, fix: fix)
-        return HTTPClientSettings(tls: block.settings, proxy: context.proxy)
-    }
-
-    private func registerConnection(to server: HTTPServer, key: ConfigKey, block: TLSBlock, fix: String) {
-        switch server {
-        case .unknown:
-            break
-        case .encrypted(let hosts):
-            noteConnection(block.settings, hosts: hosts)
-        case .plain(let hosts):
-            noteConnection(nil, hosts: hosts)
-            reject(block, for: value(key), key, fix: fix)
+        if let isTLS {
+            noteConnection(isTLS ? block.settings : nil, hosts: host.map { [$0] } ?? [])
+            if !isTLS { reject(block, for: value(key), key, fix: fix) }
         }
+        return HTTPClientSettings(tls: block.settings, proxy: context.proxy)
     }
 }

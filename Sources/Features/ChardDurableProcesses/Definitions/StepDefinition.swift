@@ -182,3 +182,10 @@ package struct TaskDefinition: Sendable, Hashable {
 
     var paths: [TemplatePath] { (args?.paths ?? []) + (kwargs?.paths ?? []) }
 }
+
+extension StepDefinition {
+    /// Whether the step waits for a signal.
+    var isSignal: Bool {
+        if case .signal = work { true } else { false }
+    }
+}

@@ -75,10 +75,6 @@ extension ProcessTestCase {
     }
 }
 
-extension StepDefinition {
-    var isSignal: Bool { if case .signal = work { true } else { false } }
-}
-
 extension [ProcessDefinition] {
     /// The version that a start would choose.
     func latest(_ name: String, _ range: VersionRange) -> ProcessDefinition? {

@@ -114,7 +114,8 @@ extension ProcessEngine {
             """
             WITH due AS (
               UPDATE chard.processes SET wake_at = now() + interval '10 s' WHERE id = ANY (ARRAY(
-                SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at LIMIT \(Self.pageSize) FOR UPDATE SKIP LOCKED
+                SELECT id FROM chard.processes WHERE wake_at <= now() ORDER BY wake_at
+                LIMIT \(Self.pageSize) FOR UPDATE SKIP LOCKED
               )) RETURNING id
             ) SELECT id::text FROM due UNION ALL (\(StoredRequest.overlooked(within: "3 s")))
             UNION ALL (SELECT NULL FROM chard.process_messages WHERE driver = \(ProcessDriver.anyWorker) LIMIT 1)
