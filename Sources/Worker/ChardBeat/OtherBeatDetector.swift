@@ -1,8 +1,3 @@
-import CeleryProtocol
-import Logging
-import OrderedCollections
-import Synchronization
-
 /// Notices a beat that takes no part in Chard's election, such as Celery's. Periodic tasks then run twice as often as
 /// this beat sends them.
 ///
@@ -49,62 +44,5 @@ struct OtherBeatDetector: Sendable {
         // A run may fall on the other side of a sample.
         let tolerance = sent > 1 ? max(1, sent / 4) : 0
         return runs > sent && abs(runs - 2 * sent) <= tolerance
-    }
-}
-
-extension Beat {
-    /// Warns of another beat, until the task is cancelled. It asks the workers only after this beat has sent something.
-    package func watchForOtherBeats() async {
-        var detector = OtherBeatDetector()
-        var samples = 0
-        var fence: Int?
-        // The first samples come quickly, so that a warning appears soon after the start.
-        while (try? await clock.sleep(for: .seconds(samples < 6 ? 5 : 60))) != nil {
-            guard condition.withLock({ !$0.sent.isEmpty }) else { continue }
-            let (sent, currentFence) = condition.withLock { condition in
-                defer { condition.sent = [:] }
-                return (condition.sent, condition.fence)
-            }
-            // Another of Chard's beats may have sent in between.
-            if currentFence != fence {
-                detector = OtherBeatDetector()
-                fence = currentFence
-            }
-
-            let replies: CeleryMap
-            do {
-                replies = try await sender.celery.inspect().stats()
-            } catch {
-                logger.debug("beat: cannot ask the workers whether another beat sends: \(error)")
-                if (error as? BrokerError)?.kind == .denied { return }
-                replies = [:]
-            }
-
-            samples += 1
-            for task in detector.update(sent: sent, counters: Self.taskCounters(in: replies)) {
-                logger.warning(
-                    """
-                    beat: \(task) runs twice as often as this beat sends it. Another beat, such as celery beat, \
-                    probably sends it too. Stop one of them.
-                    """
-                )
-            }
-        }
-    }
-
-    /// The task counters in the workers' replies to `stats`. They are clamped, so that their sums cannot overflow.
-    private static func taskCounters(in replies: CeleryMap) -> OtherBeatDetector.Counters {
-        let maxCount = 1 << 40
-        var counters: OtherBeatDetector.Counters = [:]
-        for (worker, stats) in replies {
-            guard let totals = stats["total"]?.mapValue else { continue }
-            var counts: [String: Int] = [:]
-            for (task, total) in totals {
-                guard let count = total.intValue else { continue }
-                counts[task] = min(max(count, 0), maxCount)
-            }
-            counters[worker] = counts
-        }
-        return counters
     }
 }

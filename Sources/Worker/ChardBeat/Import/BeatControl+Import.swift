@@ -27,10 +27,12 @@ extension BeatControl {
     package func plan(_ schedule: ForeignSchedule, overwrite: Bool) async throws -> ImportPlan {
         let name = schedule.name
         let definition = try schedule.definition.get()
-        let imported = try await prepare(definition, name).entry
-        guard imported.args == definition["args"]?.arrayValue ?? [],
-            imported.kwargs == definition["kwargs"]?.mapValue ?? [:]
-        else { throw ForeignSchedule.Problem(description: "its arguments cannot be stored without changing them") }
+        let imported = try await validate(definition, named: name).entry
+        let args = definition["args"]?.arrayValue ?? []
+        let kwargs = definition["kwargs"]?.mapValue ?? [:]
+        guard imported.args == args, imported.kwargs == kwargs else {
+            throw ForeignSchedule.Problem(description: "its arguments cannot be stored without changing them")
+        }
 
         var plan = ImportPlan(
             action: .create,
@@ -42,7 +44,7 @@ extension BeatControl {
         )
         let existing = try await find(name)
         if let existing {
-            compare(&plan, with: existing, overwrite: overwrite)
+            reconcile(&plan, with: existing, overwrite: overwrite)
             // The old scheduler's last run says nothing about an entry that keeps another schedule.
             if case .keep = plan.action, existing.fingerprint != imported.fingerprint { return plan }
             // A run that Chard has sent is more recent than the old scheduler's.
@@ -58,7 +60,7 @@ extension BeatControl {
     }
 
     /// Decides whether the imported entry replaces the existing one, and notes how they differ.
-    private func compare(_ plan: inout ImportPlan, with existing: BeatEntry, overwrite: Bool) {
+    private func reconcile(_ plan: inout ImportPlan, with existing: BeatEntry, overwrite: Bool) {
         let old = existing.definition(in: settings.zone)
         let new = plan.entry.definition(in: settings.zone)
         let differentKeys = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }
@@ -106,7 +108,7 @@ extension BeatControl {
         if case .keep = plan.action {
             if let last = plan.lastRun { try await store.importLastRun(last, of: plan.entry) }
         } else {
-            try await store(plan.definition, plan.name, lastRun: plan.lastRun)
+            try await save(plan.definition, named: plan.name, lastRun: plan.lastRun)
         }
         if plan.hasRun, let last = plan.lastRun { try await store.noteImportedRun(last, of: plan.name) }
     }

@@ -42,7 +42,7 @@ extension ForeignSchedule {
         let schedules = tasks.map { task in
             var schedule = ForeignSchedule(name: task["name"]?.stringValue ?? "")
             do throws(Problem) {
-                schedule.definition = .success(try schedule.read(task, tables))
+                schedule.definition = .success(try schedule.read(task, tables: tables))
             } catch {
                 schedule.definition = .failure(error)
             }
@@ -74,13 +74,14 @@ extension ForeignSchedule {
     }
 
     /// Translates a task as `ModelEntry` in `django_celery_beat/schedulers.py` reads it.
-    private mutating func read(_ task: CeleryValue, _ tables: Tables) throws(Problem) -> CeleryMap {
-        guard task["one_off"] != true, task["clocked"] ?? .null == .null else {
+    private mutating func read(_ task: CeleryValue, tables: Tables) throws(Problem) -> CeleryMap {
+        let isOneOff = task["one_off"] == true || task["clocked"]?.unlessNull != nil
+        guard !isOneOff else {
             throw Problem(description: "it is a one-off task; send it with an eta")
         }
 
         var map: CeleryMap = ["task": task["task"] ?? .null]
-        for key in ["args", "kwargs", "headers"] { map[key] = try Self.json(task, key) }
+        for key in ["args", "kwargs", "headers"] { map[key] = try Self.json(in: task, field: key) }
         // django-celery-results stores this header with each result.
         let headers = map["headers"] == .null ? [:] : map["headers"]?.mapValue
         if var headers {
@@ -89,9 +90,9 @@ extension ForeignSchedule {
         }
         for key in ["queue", "priority"] { map[key] = task[key] }
         if task["expire_seconds"] != 0 { map["expires"] = task["expire_seconds"] }
-        try readSchedule(task, tables, into: &map)
+        try readSchedule(of: task, tables: tables, into: &map)
         if task["enabled"] == false { map["enabled"] = false }
-        for key in ["exchange", "routing_key"] where ![nil, .null, ""].contains(task[key]) { noteRouting(key) }
+        for key in ["exchange", "routing_key"] where !Self.isBlank(task[key]) { noteRouting(key) }
 
         try readTimes(task, into: &map)
         return Self.removingEmptyValues(map)
@@ -99,28 +100,36 @@ extension ForeignSchedule {
 
     /// Reads when the task starts and ends, and the time from which its schedule counts.
     private mutating func readTimes(_ task: CeleryValue, into map: inout CeleryMap) throws(Problem) {
-        let start = try time(task, "start_time")
-        let end = try time(task, "expires")
+        let start = try readTime(in: task, field: "start_time")
+        let end = try readTime(in: task, field: "expires")
         map["end_time"] = end.map { .string($0.iso) }
         if let end, end <= BeatControl.now { notes.append("it expired at \(end) and will not run") }
 
-        lastRun = try time(task, "last_run_at")
+        lastRun = try readTime(in: task, field: "last_run_at")
         hasRun = lastRun != nil
         // A start time matters only until the task has run at or after it.
-        if let start, lastRun.map({ $0 < start }) ?? true {
+        if let start, !hasRun(since: start) {
             map["start_time"] = .string(start.iso)
             lastRun = lastRun ?? start.advanced(by: .microseconds(-1))
         }
-        if lastRun == nil { lastRun = try time(task, "date_changed") }
+        if lastRun == nil { lastRun = try readTime(in: task, field: "date_changed") }
     }
 
-    private mutating func readSchedule(_ task: CeleryValue, _ tables: Tables, into map: inout CeleryMap) throws(Problem)
-    {
+    private func hasRun(since time: Timestamp) -> Bool {
+        guard let lastRun else { return false }
+        return lastRun >= time
+    }
+
+    private mutating func readSchedule(
+        of task: CeleryValue,
+        tables: Tables,
+        into map: inout CeleryMap
+    ) throws(Problem) {
         guard let kind = ScheduleKind.allCases.first(where: { task[$0.rawValue]?.unlessNull != nil }) else {
             throw Problem(description: "it has no schedule")
         }
-        guard let key = task[kind.rawValue], let fields = tables["\(kind.rawValue)schedule"]?[PythonRepr.str(key)]
-        else {
+        let table = tables["\(kind.rawValue)schedule"] ?? [:]
+        guard let key = task[kind.rawValue], let fields = table[PythonRepr.str(key)] else {
             throw Problem(description: "its \(kind.rawValue) schedule is not in the file; \(Self.advice)")
         }
 
@@ -132,7 +141,7 @@ extension ForeignSchedule {
         case .crontab:
             map["schedule"] = Self.crontab(fields)
             map["timezone"] = fields["timezone"]
-            if [nil, .null, ""].contains(fields["timezone"]) {
+            if Self.isBlank(fields["timezone"]) {
                 notes.append("its crontab has no time zone in the file, so it uses beat.timezone")
             }
         case .solar:
@@ -141,8 +150,14 @@ extension ForeignSchedule {
         }
     }
 
+    /// Whether a field is missing, null or an empty string.
+    private static func isBlank(_ value: CeleryValue?) -> Bool {
+        guard let value else { return true }
+        return value == .null || value == ""
+    }
+
     /// Parses a field that holds JSON in a string.
-    private static func json(_ task: CeleryValue, _ key: String) throws(Problem) -> CeleryValue {
+    private static func json(in task: CeleryValue, field key: String) throws(Problem) -> CeleryValue {
         guard let text = task[key]?.stringValue else { return task[key] ?? .null }
         guard !text.allSatisfy(\.isWhitespace) else { return .null }
         guard let value = try? JSONParser.parse(Array(text.utf8)) else {
@@ -152,8 +167,8 @@ extension ForeignSchedule {
     }
 
     /// Parses a field that holds a time, and notes if it has no time zone.
-    private mutating func time(_ task: CeleryValue, _ key: String) throws(Problem) -> Timestamp? {
-        guard let value = task[key], value != .null, value != "" else { return nil }
+    private mutating func readTime(in task: CeleryValue, field key: String) throws(Problem) -> Timestamp? {
+        guard let value = task[key], !Self.isBlank(value) else { return nil }
         guard let text = value.stringValue, let time = Timestamp(iso: text) else {
             throw Problem(description: "its field \(key) is not a time in ISO 8601")
         }

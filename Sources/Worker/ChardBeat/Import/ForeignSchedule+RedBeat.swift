@@ -1,5 +1,4 @@
 import CeleryProtocol
-import Foundation
 
 /// The fields of one entry's hash in RedBeat (`redbeat/schedulers.py`).
 package struct RedBeatEntry: Sendable {
@@ -22,6 +21,9 @@ extension ForeignSchedule {
         "serializer", "shadow",
     ]
 
+    /// The values of `__type__` that RedBeat decodes as Python objects.
+    private static let pythonTypes: Set = ["datetime", "interval", "crontab", "weekday", "rrule"]
+
     /// Translates RedBeat's entries.
     ///
     /// RedBeat reads crontabs in the app's time zone, which it stores only as part of the last runs.
@@ -38,7 +40,8 @@ extension ForeignSchedule {
             var schedule = ForeignSchedule(name: entry.name)
             do throws(Problem) {
                 var map = try schedule.read(entry)
-                if map["schedule"]?["crontab"] != nil || map["relative"] != nil {
+                let dependsOnZone = map["schedule"]?["crontab"] != nil || map["relative"] != nil
+                if dependsOnZone {
                     map["timezone"] = .string(zone ?? guess ?? fallback)
                     if zone == nil { schedule.notes.append(note) }
                 }
@@ -52,13 +55,8 @@ extension ForeignSchedule {
 
     /// The time zone of the latest run that has a named one.
     private static func zoneOfLatestRun(in entries: [RedBeatEntry]) -> String? {
-        let runs = entries.compactMap { entry -> (time: Timestamp, zone: String)? in
-            guard let lastRun = entry.lastRun, let time = redBeatTime(lastRun)?.time,
-                let zone = lastRun["timezone"]?.stringValue
-            else { return nil }
-            return (time, zone)
-        }
-        return runs.max { $0.time < $1.time }?.zone
+        let runs = entries.compactMap { RedBeatDateTime($0.lastRun) }.filter { $0.zoneName != nil }
+        return runs.max { $0.time < $1.time }?.zoneName
     }
 
     private mutating func read(_ source: RedBeatEntry) throws(Problem) -> CeleryMap {
@@ -78,7 +76,7 @@ extension ForeignSchedule {
         if entry["enabled"] == false { map["enabled"] = false }
         try readOptions(entry["options"]?.mapValue ?? [:], into: &map)
 
-        lastRun = source.lastRun.flatMap(Self.redBeatTime)?.time
+        lastRun = RedBeatDateTime(source.lastRun)?.time
         hasRun = lastRun != nil
         if lastRun == nil, map["enabled"] == nil {
             notes.append("it has no last run; RedBeat would send it at once, but Chard waits until it is next due")
@@ -88,7 +86,7 @@ extension ForeignSchedule {
 
     private mutating func readOptions(_ options: CeleryMap, into map: inout CeleryMap) throws(Problem) {
         for (key, value) in options where !value.isNull {
-            if key == "expires", let end = Self.redBeatTime(value)?.time {
+            if key == "expires", let end = RedBeatDateTime(value)?.time {
                 map["end_time"] = .string(end.iso)
                 notes.append("its runs expire at \(end), so that is its end_time")
             } else if Self.supportedOptions.contains(key), value["__type__"] == nil {
@@ -106,35 +104,13 @@ extension ForeignSchedule {
         switch value {
         case .array(let items): return .array(try items.map(argument))
         case .map(var map):
-            if let time = redBeatTime(value) { return .datetime(time.text) }
-            if let type = map["__type__"]?.stringValue,
-                ["datetime", "interval", "crontab", "weekday", "rrule"].contains(type)
-            {
+            if let dateTime = RedBeatDateTime(value) { return .datetime(dateTime.isoText) }
+            if let type = map["__type__"]?.stringValue, pythonTypes.contains(type) {
                 throw Problem(description: "an argument is a Python object (\(type)) that Chard cannot send")
             }
             for (key, item) in map { map[key] = try argument(item) }
             return .map(map)
         default: return value
         }
-    }
-
-    /// Reads a `datetime`, and returns it together with its ISO 8601 text in its own UTC offset.
-    private static func redBeatTime(_ value: CeleryValue) -> (time: Timestamp, text: String)? {
-        guard value["__type__"] == "datetime" else { return nil }
-        let parts = ["year", "month", "day", "hour", "minute", "second", "microsecond"].map { value[$0]?.intValue ?? 0 }
-        let local = String(format: "%04ld-%02ld-%02ldT%02ld:%02ld:%02ld.%06ld", arguments: parts)
-        // The time zone is an offset in seconds, or a name.
-        let offset = value["timezone"]?.doubleValue.flatMap { Int(exactly: $0) }
-        let name = value["timezone"]?.stringValue ?? "UTC"
-        guard let clock = Timestamp(iso: local),
-            let zone = offset.flatMap({ TimeZone(secondsFromGMT: $0) }) ?? TimeZone(identifier: name)
-        else { return nil }
-
-        let microseconds = value["microsecond"]?.intValue ?? 0
-        let time = LocalTime(clock, in: .gmt).moment(in: zone).advanced(by: .microseconds(microseconds))
-        // Like Python's `isoformat`, the text has no fraction if that is zero.
-        let localText = microseconds == 0 ? String(local.dropLast(".000000".count)) : local
-        let offsetText = BeatListing.text(time, in: zone).suffix("+00:00".count)
-        return (time, localText + offsetText)
     }
 }

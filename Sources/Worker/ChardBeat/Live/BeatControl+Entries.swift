@@ -13,7 +13,7 @@ extension BeatControl {
     /// - Parameter entry: The complete entry.
     /// - Throws: `CeleryError` for an invalid name, and errors of Redis.
     public func set(_ entry: BeatEntry) async throws {
-        try await store(entry.definition(in: settings.zone), entry.name)
+        try await save(entry.definition(in: settings.zone), named: entry.name)
     }
 
     /// Creates or changes a periodic task.
@@ -37,7 +37,7 @@ extension BeatControl {
         let given = try CeleryValue(yaml: node) { UnquotedArgument($0)?.value }.mapValue ?? [:]
         let current = try await find(name)?.definition(in: settings.zone) ?? [:]
         let map = current.merging(given) { _, new in new }
-        return try await store(map.filter { !$0.value.isNull }, name)
+        return try await save(map.filter { !$0.value.isNull }, named: name)
     }
 
     /// An entry as YAML, one setting per line. Arguments and headers are left out, because they may be secret.
@@ -95,8 +95,8 @@ extension BeatControl {
     ///   - lastRun: The time from which an imported entry counts.
     /// - Throws: `ConfigurationError` with everything that is wrong, and then nothing has changed.
     @discardableResult
-    func store(_ map: CeleryMap, _ name: String, lastRun: Timestamp? = nil) async throws -> BeatEntry {
-        let (entry, live, isNew) = try await prepare(map, name)
+    func save(_ map: CeleryMap, named name: String, lastRun: Timestamp? = nil) async throws -> BeatEntry {
+        let (entry, live, isNew) = try await validate(map, named: name)
         // Any recorded runs belong to an earlier entry with this name.
         if isNew { try await store.forgetRuns(of: name) }
         try await skipRunsIfDisabled(name)
@@ -113,12 +113,13 @@ extension BeatControl {
     /// Skips the runs that a disabled entry has missed. It precedes every change that may enable an entry, since no
     /// scheduler may have seen that the entry was disabled.
     private func skipRunsIfDisabled(_ name: String) async throws {
-        guard try await find(name)?.isEnabled == false, try await !isPaused(name) else { return }
+        guard let entry = try await find(name), !entry.isEnabled, try await !isPaused(name) else { return }
         try await skipMissedRuns(of: name)
     }
 
     /// Validates a definition, without storing it.
-    func prepare(_ map: CeleryMap, _ name: String) async throws -> (entry: BeatEntry, live: LiveEntry, isNew: Bool) {
+    func validate(_ map: CeleryMap, named name: String) async throws -> (entry: BeatEntry, live: LiveEntry, isNew: Bool)
+    {
         let hasControlCharacter = name.unicodeScalars.contains { $0 < " " }
         guard (1...Self.maxNameBytes).contains(name.utf8.count), !hasControlCharacter else {
             throw CeleryError.notRunning(
@@ -128,14 +129,20 @@ extension BeatControl {
 
         // An entry that exists only in Redis keeps the time of its creation.
         let isInFile = settings.entries.contains { $0.name == name }
-        var since = isInFile ? nil : try await store.liveEntry(name).flatMap { LiveEntry(text: $0)?.since }
-        let isNew = !isInFile && since == nil
-        if isNew { since = sender.now }
+        let storedSince = isInFile ? nil : try await creationTime(ofLiveEntry: name)
+        let isNew = !isInFile && storedSince == nil
+        let since = isNew ? sender.now : storedSince
+
         let live = LiveEntry(since: since, map)
         var entry = try BeatEntry(name, definition: live.definition, in: settings.zone)
         entry.isLive = true
         entry.since = since
         return (entry, live, isNew)
+    }
+
+    private func creationTime(ofLiveEntry name: String) async throws -> Timestamp? {
+        guard let text = try await store.liveEntry(name) else { return nil }
+        return LiveEntry(text: text)?.since
     }
 
     /// A unique value that marks a change, so that beats notice it and read the entries again.

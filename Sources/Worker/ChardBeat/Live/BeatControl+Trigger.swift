@@ -26,28 +26,40 @@ extension BeatControl {
         let now = sender.now
         let id = sender.id(of: name, at: now)
 
-        var replaced: String?
-        while entry.overlap != .allow,
-            let other = try await overlaps.admit(sender.run(id, of: entry), of: entry, replacing: replaced)
-        {
-            if force || entry.overlap == .replace {
-                if !force { try await sender.stop(other, of: entry) }
-                replaced = other.id
-            } else if entry.overlap == .queue, let waiting {
-                try await waitForEnd(of: other, entry, waiting)
-            } else if let other = try await confirmedRun(entry) {
-                throw CeleryError.notRunning(
-                    """
-                    \(name) was not sent, because it has overlap: \(entry.overlap.rawValue) and its \
-                    \(BeatBlocker(other)). Wait for that run, or use `chard beat trigger --force`
-                    """
-                )
-            }
+        if entry.overlap != .allow {
+            try await admitTriggeredRun(id, of: entry, force: force, waiting: waiting)
         }
 
         let sentID = try await sendAdmitted(entry, at: now, id: id, isAgain: false, isBackfill: false)
         try await store.note(now, id: sentID, of: name)
         return sentID
+    }
+
+    /// Makes a run the current one. Each unfinished run in its way is ignored, stopped, waited for or reported.
+    private func admitTriggeredRun(
+        _ id: String,
+        of entry: BeatEntry,
+        force: Bool,
+        waiting: ((BeatBlocker) -> Void)?
+    ) async throws {
+        var replacedID: String?
+        while let other = try await overlaps.admit(sender.run(id, of: entry), of: entry, replacing: replacedID) {
+            if force {
+                replacedID = other.id
+            } else if entry.overlap == .replace {
+                try await sender.stop(other, of: entry)
+                replacedID = other.id
+            } else if entry.overlap == .queue, let waiting {
+                try await waitForEnd(of: other, entry: entry, waiting: waiting)
+            } else if let confirmed = try await confirmCurrentRun(of: entry) {
+                throw CeleryError.notRunning(
+                    """
+                    \(entry.name) was not sent, because it has overlap: \(entry.overlap.rawValue) and its \
+                    \(BeatBlocker(confirmed)). Wait for that run, or use `chard beat trigger --force`
+                    """
+                )
+            }
+        }
     }
 
     /// Sends a run that has been admitted as the current one. If sending fails, the run is marked as ended.
@@ -72,15 +84,15 @@ extension BeatControl {
 
     /// Returns when the run is no longer the unfinished current one. It does the searches itself, since no beat may be
     /// running.
-    func waitForEnd(of run: CurrentRun, _ entry: BeatEntry, _ waiting: (BeatBlocker) -> Void) async throws {
+    func waitForEnd(of run: CurrentRun, entry: BeatEntry, waiting: (BeatBlocker) -> Void) async throws {
         waiting(BeatBlocker(run))
         while try await overlaps.refresh(entry)?.id == run.id, try await !overlaps.finder.hasResult(run.id) {
             try await celery.clock.sleep(for: Self.searchInterval)
         }
     }
 
-    /// The current run, unless a search shows that it no longer exists.
-    private func confirmedRun(_ entry: BeatEntry) async throws -> CurrentRun? {
+    /// Searches for the current run until it is found, or returns nil if it no longer exists.
+    private func confirmCurrentRun(of entry: BeatEntry) async throws -> CurrentRun? {
         while let run = try await overlaps.refresh(entry) {
             guard run.state == .missing else { return run }
             try await celery.clock.sleep(for: Self.searchInterval)
