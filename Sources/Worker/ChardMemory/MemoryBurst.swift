@@ -4,6 +4,13 @@ import ChardClient
 ///
 /// Members are identified by their names, and times are in milliseconds.
 struct MemoryBurst {
+    private enum Decision {
+        /// The member gets this reply, and does not end the burst.
+        case reply(BurstTurn)
+        /// The member runs, and ends the burst.
+        case runAsLast
+    }
+
     /// A member that is due within this time runs at once.
     private static let minWait = 5
     /// How long after the burst is due the spare first checks on the last member.
@@ -34,25 +41,41 @@ struct MemoryBurst {
 
     /// Decides what a member does when it arrives, or when it comes back from a wait.
     mutating func turn(of member: BurstMember, _ rule: Debounce, now: Int) -> BurstTurn {
-        let turn = member.round == 0 ? join(member, rule, now: now) : comeBack(member, now: now)
-        if let turn { return turn }
-
-        last = member.name
-        isOver = true
-        return .run
+        let isNew = member.round == 0
+        let decision = isNew ? join(member, rule: rule, now: now) : comeBack(member, now: now)
+        switch decision {
+        case .reply(let turn):
+            return turn
+        case .runAsLast:
+            last = member.name
+            isOver = true
+            return .run
+        }
     }
 
-    /// Adds a new member. Returns nil if the member runs and ends the burst.
-    private mutating func join(_ member: BurstMember, _ rule: Debounce, now: Int) -> BurstTurn? {
-        // A worker sends its requests concurrently, so a member may arrive after one that was delivered later.
-        if last != nil, !isOver, let source, source.channel == member.channel, source.place > member.place {
-            if spare == nil || sparePlace < member.place {
-                spare = member.name
-                sparePlace = member.place
-            }
-            return wait(max(dueAt - now, 0) + Self.spareDelay)
+    /// Adds a new member.
+    private mutating func join(_ member: BurstMember, rule: Debounce, now: Int) -> Decision {
+        guard isOvertaken(member) else {
+            makeLast(member, rule: rule, now: now)
+            return waitUntilDue(now: now)
         }
 
+        if spare == nil || sparePlace < member.place {
+            spare = member.name
+            sparePlace = member.place
+        }
+        return wait(max(dueAt - now, 0) + Self.spareDelay)
+    }
+
+    /// Whether the last member was delivered after this one. That happens because a worker sends its requests
+    /// concurrently.
+    private func isOvertaken(_ member: BurstMember) -> Bool {
+        guard last != nil, !isOver, let source else { return false }
+        return source.channel == member.channel && source.place > member.place
+    }
+
+    /// Makes a member the last one of the current burst or of a new one, and postpones the burst.
+    private mutating func makeLast(_ member: BurstMember, rule: Debounce, now: Int) {
         previous = lastToRun
         if isOver || beganAt == nil {
             beganAt = now
@@ -73,26 +96,25 @@ struct MemoryBurst {
         skipped = nil
         source = (member.channel, member.place)
         lateWaits = 0
-        return waitUntilDue(now: now)
     }
 
-    /// Handles a member whose wait is over. Returns nil if the member runs and ends the burst.
-    private mutating func comeBack(_ member: BurstMember, now: Int) -> BurstTurn? {
-        guard let beganAt, member.name != lastToRun, member.name != skipped else { return .run }
+    /// Handles a member whose wait is over.
+    private mutating func comeBack(_ member: BurstMember, now: Int) -> Decision {
+        guard let beganAt, member.name != lastToRun, member.name != skipped else { return .reply(.run) }
 
         let isFromEarlierBurst = member.round > 1 && member.round < beganAt
-        if let lastToRun, isOver || isFromEarlierBurst { return .after(lastToRun) }
+        if let lastToRun, isOver || isFromEarlierBurst { return .reply(.after(lastToRun)) }
 
         guard let laterMember = last, laterMember != member.name else {
             last = member.name
             return waitUntilDue(now: now)
         }
-        if let spare, spare != member.name { return .after(spare) }
+        if let spare, spare != member.name { return .reply(.after(spare)) }
 
         // This member is the spare. It waits a limited number of times for the last member, and then runs instead.
         guard lateWaits < BurstMember.lateWaits else {
             skipped = laterMember
-            return nil
+            return .runAsLast
         }
         let delay = max(dueAt - now, 0) + (Self.spareDelay << min(lateWaits, Self.maxDoublings))
         spare = member.name
@@ -111,10 +133,11 @@ struct MemoryBurst {
         return last
     }
 
-    /// Returns nil if the burst is due.
-    private func waitUntilDue(now: Int) -> BurstTurn? {
-        dueAt - now > Self.minWait ? wait(dueAt - now) : nil
+    private func waitUntilDue(now: Int) -> Decision {
+        dueAt - now > Self.minWait ? wait(dueAt - now) : .runAsLast
     }
 
-    private func wait(_ milliseconds: Int) -> BurstTurn { .wait(.milliseconds(milliseconds), round: beganAt ?? 1) }
+    private func wait(_ milliseconds: Int) -> Decision {
+        .reply(.wait(.milliseconds(milliseconds), round: beganAt ?? 1))
+    }
 }

@@ -37,7 +37,8 @@ struct MemoryCheckpoints: CheckpointLedger {
             var after = writer.after
             if newBytes == nil, let stored { after = stored.after }
 
-            state.checkpoints[id] = (writer.fence, newBytes ?? stored?.bytes, after)
+            let bytes = newBytes ?? stored?.bytes
+            state.checkpoints[id] = MemoryResults.State.Checkpoint(fence: writer.fence, bytes: bytes, after: after)
             return (stored?.bytes, after)
         }
         guard let reply else { throw CheckpointError.superseded }

@@ -1,39 +1,41 @@
 import ChardClient
 import OrderedCollections
 
-/// The claims of unique tasks, the bursts of debounced tasks, and the duplicates that follow another task's result. It
-/// follows the rules of `DuplicateScripts`.
+/// The claims of unique tasks and the bursts of debounced tasks, under the rules of `DuplicateScripts`.
 extension MemoryHolds {
-    /// The most followers and lapsed runs that one request returns.
-    private static let followersPerPage = 1000
     private static let lapsedRunsPerPage = 100
 
     struct StoredClaim {
         var claim: Claim
-        /// When the holder took the claim, in microseconds.
-        var since: Int64
-        /// When the claim was last written, in microseconds.
-        var written: Int64
-        /// When the claim expires, in milliseconds.
+        /// When the holder took the claim. This and the next time give the claim's ages, which need the precision.
+        var takenAtMicroseconds: Int64
+        var writtenAtMicroseconds: Int64
+        /// When the claim expires, by `MemoryServers.now`.
         var expires: Int
-        /// Until when `claimKeys` lists the claim, in milliseconds.
+        /// Until when `claimKeys` lists the claim, by `MemoryServers.now`.
         var listedUntil: Int
 
-        /// Returns the claim with its ages at a time in microseconds, or nil if it has expired.
-        func read(at time: Int64) -> Claim? {
-            guard Int(time / 1000) < expires else { return nil }
+        /// Whether the claim's task has yet to end.
+        var isActive: Bool { claim.state == .running || claim.state == .waiting }
+
+        /// Returns the claim with its ages, or nil if it has expired.
+        func read(atMicroseconds time: Int64) -> Claim? {
+            let milliseconds = Int(time / 1000)
+            guard milliseconds < expires else { return nil }
+
             var claim = claim
-            claim.age = .microseconds(time - since)
-            claim.idle = .microseconds(time - written)
+            claim.age = .microseconds(time - takenAtMicroseconds)
+            claim.idle = .microseconds(time - writtenAtMicroseconds)
             return claim
         }
     }
 
-    /// The current time in microseconds.
-    private var time: Int64 { link.servers.clock.wallTime }
+    private var nowMicroseconds: Int64 { link.servers.clock.wallTime }
+
+    // MARK: Claims
 
     package func claim(_ key: String) async throws -> Claim? {
-        try await perform { state, _ in state.claims[key]?.read(at: time) }
+        try await perform { state, _ in state.claims[key]?.read(atMicroseconds: nowMicroseconds) }
     }
 
     package func swapClaim(
@@ -44,19 +46,20 @@ extension MemoryHolds {
         listedFor: Duration
     ) async throws -> ClaimSwap {
         try await perform { state, now in
-            let current = state.claims[key]?.read(at: time)
+            let current = state.claims[key]?.read(atMicroseconds: nowMicroseconds)
             guard current?.token == expected?.token, current?.state == expected?.state else { return .found(current) }
 
             let isSameHolder = current?.token == new.token
-            let since = isSameHolder ? state.claims[key]?.since : nil
-            state.claims[key] = StoredClaim(
+            let takenAt = isSameHolder ? state.claims[key]?.takenAtMicroseconds : nil
+            let stored = StoredClaim(
                 claim: new,
-                since: since ?? time,
-                written: time,
+                takenAtMicroseconds: takenAt ?? nowMicroseconds,
+                writtenAtMicroseconds: nowMicroseconds,
                 expires: now + max(1, lifetime.milliseconds),
                 listedUntil: now + listedFor.milliseconds
             )
-            if new.state == .running || new.state == .waiting { state.ends[new.id] = nil }
+            state.claims[key] = stored
+            if stored.isActive { state.ends[new.id] = nil }
             return .swapped
         }
     }
@@ -102,6 +105,8 @@ extension MemoryHolds {
         }
     }
 
+    // MARK: Bursts
+
     package func burst(_ key: String, _ member: BurstMember, _ rule: Debounce) async throws -> BurstTurn {
         try await perform { state, now in
             state.ends[BurstMember.taskID(of: member.name)] = nil
@@ -113,79 +118,7 @@ extension MemoryHolds {
         try await perform { state, _ in state.bursts[key]?.remove(member) }
     }
 
-    package func follow(_ id: String, _ follower: Follower, for time: Duration) async throws -> Following {
-        try await perform { state, now in
-            if let end = state.ends[id], end.until > now {
-                guard case .ended(let followed) = end.mark else { return end.mark }
-                return .ended(FollowedEnd(succeeded: followed.succeeded, age: .milliseconds(now - end.at)))
-            }
-
-            state.ends[follower.id] = (mark: .forwarded(to: id), at: now, until: now + time.milliseconds)
-            state.followers[id, default: []].append(follower.text)
-            return .added
-        }
-    }
-
-    package func close(_ id: String, succeeded: Bool, for time: Duration) async throws {
-        let mark = Following.ended(FollowedEnd(succeeded: succeeded, age: .zero))
-        try await perform { state, now in state.ends[id] = (mark: mark, at: now, until: now + time.milliseconds) }
-    }
-
-    package func followers(of id: String) async throws -> [String] {
-        try await perform { state, _ in Array(state.followers[id, default: []].prefix(Self.followersPerPage)) }
-    }
-
-    package func answered(_ followers: [String], of id: String) async throws -> Bool {
-        try await perform { state, _ in
-            var remaining = state.followers[id] ?? []
-            for follower in followers {
-                if let index = remaining.firstIndex(of: follower) { remaining.remove(at: index) }
-            }
-            state.followers[id] = remaining.isEmpty ? nil : remaining
-            return !remaining.isEmpty
-        }
-    }
-
-    package func watchOriginal(
-        _ original: FollowedTask,
-        in queue: String,
-        after delay: Duration,
-        isSilent: Bool
-    ) async throws {
-        try await perform { state, now in
-            guard state.followers[original.id] != nil else { return }
-
-            let previous = state.followed[queue]?[original]
-            let due = max(now + delay.milliseconds, previous?.due ?? 0)
-            let usualDeadline = previous?.deadline ?? now + FollowedTask.resultTimeout.milliseconds
-            state.followed[queue, default: [:]][original] = (due: due, deadline: isSilent ? now : usualDeadline)
-        }
-    }
-
-    package func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]? {
-        try await perform { state, now in
-            guard let followed = state.followed[queue], !followed.isEmpty else { return nil }
-            let due = followed.filter { $0.value.due <= now }
-            return due.elements.prefix(FollowedTask.page).map { original, times in
-                // The longer a task has been watched, the less often it is checked.
-                let watchedFor = FollowedTask.resultTimeout - .milliseconds(times.deadline - now)
-                let interval = min(
-                    max(watchedFor / 10, FollowedTask.intervals.lowerBound),
-                    FollowedTask.intervals.upperBound
-                )
-                state.followed[queue]?[original]?.due = now + interval.milliseconds
-                return (original, times.deadline <= now)
-            }
-        }
-    }
-
-    package func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool {
-        try await perform { state, _ in
-            guard state.followers[original.id] == nil else { return false }
-            state.followed[queue]?[original] = nil
-            return true
-        }
-    }
+    // MARK: Runs that hold a claim
 
     package func watch(_ run: String, in queue: String) async throws {
         try await perform { state, now in

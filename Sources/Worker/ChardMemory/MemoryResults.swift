@@ -5,55 +5,55 @@ import ChardStores
 /// Results, start counts and chords in memory, under the rules of the Redis scripts.
 package struct MemoryResults: WorkerStore {
     package struct State: Sendable {
-        /// The progress of one chord's header.
-        struct Chord {
-            /// The number of parts that the header was sent with, or nil while that is unknown.
-            var size: Int?
-            /// The number of parts that tasks have added to the header since.
-            var added = 0
-            /// The parts that have ended.
-            var parts: [(name: String, index: Int, json: [UInt8])] = []
-            /// The worker that is sending the chord's body, and when its lease ends.
-            var owner: (token: String, until: Int)?
-            var isDone = false
+        /// A task's checkpoint.
+        package struct Checkpoint: Sendable {
+            /// The fence of the latest start that has used the checkpoint.
+            var fence: Int
+            package var bytes: [UInt8]?
+            /// Tells checkpoints with equal values apart. See `CheckpointWriter.after`.
+            var after: String
         }
 
         /// Each task's current state, by its ID.
         package private(set) var documents: [String: ResultDocument] = [:]
-        /// When each state was stored, in microseconds.
-        private var storedAt: [String: Int64] = [:]
+        /// When each state was stored. It is compared with `ResultDocument.runBegan`, and so uses that one's clock.
+        private var storedAtMicroseconds: [String: Int64] = [:]
         /// The states that each task has stored while it ran.
         package var progress: [String: [ResultDocument]] = [:]
         /// The IDs of the tasks that have been aborted.
         package var aborted: Set<String> = []
-        /// For each message, what each start adds to its count of starts.
-        var starts: [MessageIdentity: [String: Int]] = [:]
-        /// When each receipt was written, in milliseconds.
+        var starts: [MessageIdentity: StartCount] = [:]
+        /// When each receipt was written, by `MemoryServers.now`.
         package var receipts: [UInt64: Int] = [:]
-        var leases: [String: MemoryLeases.Record] = [:]
+        var leases: [String: LeaseRecord] = [:]
         /// The attempts that have sent a retry.
-        var retried: Set<String> = []
+        var retried: Set<Attempt> = []
         var tokens = TokenTable()
         /// The JSON of each saved group result.
         var groups: [String: [UInt8]] = [:]
-        var chords: [String: Chord] = [:]
-        package var checkpoints: [String: (fence: Int, bytes: [UInt8]?, after: String)] = [:]
+        var chords: [String: MemoryChord] = [:]
+        package var checkpoints: [String: Checkpoint] = [:]
         /// The last checkpoints of tasks that have ended, for tests to look at.
         package var droppedCheckpoints: [String: [UInt8]] = [:]
         /// The steps of `once`, by owner and name.
         var steps = MemoryOnce.Steps()
 
-        /// Stores a state, unless a SUCCESS is stored, or another final state was stored after this run began.
+        /// Stores a state, unless a final state takes precedence over it.
         package mutating func store(_ document: ResultDocument) {
             let id = document.taskID
             // A test aborts a task at any moment, so its next progress report must not hide that.
             if document.status == .aborted { aborted.insert(id) }
-            if let stored = documents[id]?.status {
-                if stored == .success { return }
-                if stored.isReady, let began = document.runBegan, (storedAt[id] ?? 0) > began { return }
-            }
+            guard mayStore(document) else { return }
             documents[id] = document
-            storedAt[id] = WallClock.microseconds
+            storedAtMicroseconds[id] = WallClock.microseconds
+        }
+
+        /// A SUCCESS is never replaced, and another final state only by a run that began after it was stored.
+        private func mayStore(_ document: ResultDocument) -> Bool {
+            guard let stored = documents[document.taskID]?.status else { return true }
+            if stored == .success { return false }
+            guard stored.isReady, let runBegan = document.runBegan else { return true }
+            return storedAtMicroseconds[document.taskID, default: 0] <= runBegan
         }
 
         mutating func forget(_ id: String) {
@@ -62,8 +62,6 @@ package struct MemoryResults: WorkerStore {
         }
     }
 
-    /// For how many milliseconds one worker has the sole right to send a chord's body.
-    private static let chordLeaseMilliseconds = 5000
     private static let pollInterval = Duration.milliseconds(10)
 
     let link: MemoryLink
@@ -136,66 +134,6 @@ package struct MemoryResults: WorkerStore {
         }
     }
 
-    // MARK: Starts
-
-    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
-        try await perform { state, _ in
-            if unlessFinished {
-                if state.documents[message.taskID]?.status == .success { return 0 }
-                if state.retried.contains(Self.attempt(of: message)) { return -1 }
-            }
-            state.starts[message, default: [:]][start] = 1
-            // The sum begins at 1, because the first delivery counts implicitly.
-            return state.starts[message, default: [:]].values.reduce(1, +)
-        }
-    }
-
-    package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
-        try await perform { state, _ in
-            if let start {
-                state.starts[message, default: [:]][start] = nil
-            } else {
-                // This entry cancels the first delivery's implicit count.
-                state.starts[message, default: [:]]["first"] = -1
-            }
-        }
-    }
-
-    package func forgetStarts(of message: MessageIdentity) async throws {
-        try await perform { state, _ in state.starts[message] = nil }
-    }
-
-    package func markRetried(_ message: MessageIdentity) async throws {
-        try await perform { state, _ in _ = state.retried.insert(Self.attempt(of: message)) }
-    }
-
-    package func wasRetried(_ message: MessageIdentity) async throws -> Bool {
-        try await perform { state, _ in state.retried.contains(Self.attempt(of: message)) }
-    }
-
-    private static func attempt(of message: MessageIdentity) -> String { "\(message.taskID).\(message.retries)" }
-
-    // MARK: Receipts
-
-    package func addReceipt(of message: MessageIdentity) async throws {
-        try await perform { state, now in state.receipts[message.receipt] = now }
-    }
-
-    package func hasReceipt(of message: MessageIdentity) async throws -> Bool {
-        try await perform { state, _ in state.receipts[message.receipt] != nil }
-    }
-
-    package func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt {
-        try await perform { state, now in
-            guard let time = state.receipts[message.receipt], now - time < Receipt.lifetime * 1000 else {
-                return .missing
-            }
-            guard .milliseconds(now - time) >= age else { return .recent }
-            state.receipts[message.receipt] = nil
-            return .taken
-        }
-    }
-
     // MARK: Tokens
 
     package func claim(_ token: MessageToken, of key: String) async throws -> Bool {
@@ -216,84 +154,6 @@ package struct MemoryResults: WorkerStore {
 
     package func forget(_ name: String, of key: String) async throws {
         try await perform { state, _ in state.tokens.forget(name, of: key) }
-    }
-
-    // MARK: Groups and chords
-
-    package func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws {
-        try await perform { state, _ in
-            for group in groups { state.groups[group.id] = JSONWriter.bytes(["result": group.celeryValue]) }
-            for (group, size) in chords {
-                var chord = state.chords[group] ?? State.Chord()
-                chord.size = size
-                chord.owner = nil
-                chord.isDone = false
-                state.chords[group] = chord
-            }
-        }
-    }
-
-    package func groupDocument(_ id: String) async throws -> [UInt8]? {
-        try await perform { state, _ in state.groups[id] }
-    }
-
-    package func deleteGroup(_ id: String) async throws { try await perform { state, _ in state.groups[id] = nil } }
-
-    package func growChord(_ group: String) async throws { try await chord(group) { chord, _ in chord.added += 1 } }
-
-    package func count(_ part: ChordPart, token: String) async throws -> ChordCount {
-        try await chord(part.group) { chord, now in
-            if chord.isDone, !part.isFirst { return .done }
-
-            let index = part.index ?? .max
-            if !chord.parts.contains(where: { $0.name == part.task && $0.index == index }) {
-                chord.parts.append((part.task, index, part.json))
-                chord.size = chord.size ?? part.size
-            }
-
-            if chord.isDone { return .done }
-            guard let size = chord.size, chord.parts.count >= size + chord.added else { return .incomplete }
-            guard chord.owner == nil else { return .others }
-            chord.owner = (token, now + Self.chordLeaseMilliseconds)
-            return .ours
-        }
-    }
-
-    package func chordParts(_ group: String) async throws -> [[UInt8]?] {
-        try await chord(group) { chord, _ in chord.parts.sorted { $0.index < $1.index }.map(\.json) }
-    }
-
-    package func extendChordLease(_ group: String, token: String) async throws -> Bool {
-        try await chord(group) { chord, now in
-            guard !chord.isDone else { return false }
-            // A lease that has lapsed can be taken again, unless the chord was abandoned.
-            let mayExtend = chord.owner.map { $0.token == token } ?? (chord.size != nil)
-            guard mayExtend else { return false }
-
-            chord.owner = (token, now + Self.chordLeaseMilliseconds)
-            return true
-        }
-    }
-
-    package func finishChord(_ group: String, token: String) async throws {
-        try await chord(group) { chord, _ in
-            if chord.owner?.token == token { chord = State.Chord(isDone: true) }
-        }
-    }
-
-    package func abandonChord(_ group: String) async throws { try await chord(group) { chord, _ in chord.size = nil } }
-
-    /// Runs one atomic step on a chord, after ending its lease if that has lapsed.
-    private func chord<Value: Sendable>(
-        _ group: String,
-        _ body: (inout State.Chord, _ now: Int) -> Value
-    ) async throws -> Value {
-        try await perform { state, now in
-            var chord = state.chords[group] ?? State.Chord()
-            if let owner = chord.owner, owner.until <= now { chord.owner = nil }
-            defer { state.chords[group] = chord }
-            return body(&chord, now)
-        }
     }
 
     // MARK: Ledgers

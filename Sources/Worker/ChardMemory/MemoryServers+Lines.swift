@@ -10,7 +10,7 @@ extension MemoryServers {
             let now = clock.wallTime
             let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
             guard let entry = broker({ $0.take(from: holdingQueue) }) else {
-                holds { $0.holdingQueues[queue]?.byLine[line] = nil }
+                holds { $0.holdingQueues[queue]?.removeLine(line) }
                 continue
             }
 

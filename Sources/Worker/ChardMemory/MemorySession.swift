@@ -14,15 +14,34 @@ final class MemorySession: BrokerSession, BrokerConnection {
         let isSubscription: Bool
     }
 
+    /// A request for a single message.
+    private struct Fetch {
+        let queue: String
+        let id: UInt32
+    }
+
+    private struct DeliveredMessage {
+        let entry: MemoryQueues.Entry
+        /// The consumer that has received the message, or nil if it was fetched.
+        let consumerTag: String?
+    }
+
     private struct Channel {
         var consumers: [Consumer] = []
         /// The limit for the consumers that start from now on.
         var prefetch = 0
         var lastTag: UInt64 = 0
-        /// The requests for a single message that have not been served yet.
-        var fetches: [(queue: String, id: UInt32)] = []
-        /// The delivered messages by their delivery tags. A fetched message has an empty consumer tag.
-        var unacknowledged: [UInt64: (entry: MemoryQueues.Entry, consumerTag: String)] = [:]
+        /// The fetches that have not been served yet.
+        var fetches: [Fetch] = []
+        /// The delivered messages by their delivery tags.
+        var unacknowledged: [UInt64: DeliveredMessage] = [:]
+
+        /// Whether a consumer's prefetch limit allows another delivery.
+        func hasRoom(for consumer: Consumer) -> Bool {
+            guard consumer.prefetch != 0 else { return true }
+            let heldCount = unacknowledged.values.count { $0.consumerTag == consumer.tag }
+            return heldCount < consumer.prefetch
+        }
     }
 
     weak var delegate: (any BrokerSessionDelegate)?
@@ -57,7 +76,7 @@ final class MemorySession: BrokerSession, BrokerConnection {
             servers.broker { $0.advance(to: time) }
 
             for number in channels.keys.sorted() {
-                while let batch = nextDelivery(on: number) { try delegate?.session(self, received: batch) }
+                while let batch = takeDelivery(on: number) { try delegate?.session(self, received: batch) }
             }
             for event in exchange(&events, with: []) { try delegate?.session(self, received: event) }
         } catch {
@@ -81,28 +100,28 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func shutDown() { close() }
 
-    /// Returns a channel's next message. Fetches are served before consumers.
-    private func nextDelivery(on number: UInt16) -> DeliveryBatch? {
-        nextFetched(on: number) ?? nextConsumed(on: number)
+    /// Takes a channel's next message from its queue. Fetches are served before consumers.
+    private func takeDelivery(on number: UInt16) -> DeliveryBatch? {
+        takeFetched(on: number) ?? takeConsumed(on: number)
     }
 
-    private func nextFetched(on number: UInt16) -> DeliveryBatch? {
+    private func takeFetched(on number: UInt16) -> DeliveryBatch? {
         guard var channel = channels[number] else { return nil }
         defer { channels[number] = channel }
 
         while !channel.fetches.isEmpty {
-            let (queue, id) = channel.fetches.removeFirst()
-            guard let entry = servers.broker({ $0.take(from: queue) }) else {
-                events.append(.fetchedNothing(id: id))
+            let fetch = channel.fetches.removeFirst()
+            guard let entry = servers.broker({ $0.take(from: fetch.queue) }) else {
+                events.append(.fetchedNothing(id: fetch.id))
                 continue
             }
 
             channel.lastTag += 1
-            channel.unacknowledged[channel.lastTag] = (entry, "")
+            channel.unacknowledged[channel.lastTag] = DeliveredMessage(entry: entry, consumerTag: nil)
             return .single(
                 entry.message,
                 redelivered: entry.isRedelivered,
-                origin: .fetch(id: id),
+                origin: .fetch(id: fetch.id),
                 channel: number,
                 tag: channel.lastTag
             )
@@ -110,23 +129,23 @@ final class MemorySession: BrokerSession, BrokerConnection {
         return nil
     }
 
-    private func nextConsumed(on number: UInt16) -> DeliveryBatch? {
+    private func takeConsumed(on number: UInt16) -> DeliveryBatch? {
         guard var channel = channels[number] else { return nil }
         for consumer in channel.consumers {
             // The broker cancels the consumers of a queue that has been deleted.
             guard servers.broker({ $0.routing.queues[consumer.queue] != nil }) else {
                 cancelConsumer(consumer.tag, channel: number)
                 events.append(.consumerCancelled(channel: number))
-                return nextDelivery(on: number)
+                return takeDelivery(on: number)
             }
 
-            let held = channel.unacknowledged.values.count { $0.consumerTag == consumer.tag }
-            guard consumer.prefetch == 0 || held < consumer.prefetch,
-                let entry = servers.broker({ $0.take(from: consumer.queue) })
-            else { continue }
+            guard channel.hasRoom(for: consumer) else { continue }
+            guard let entry = servers.broker({ $0.take(from: consumer.queue) }) else { continue }
 
             channel.lastTag += 1
-            if !consumer.isSubscription { channel.unacknowledged[channel.lastTag] = (entry, consumer.tag) }
+            if !consumer.isSubscription {
+                channel.unacknowledged[channel.lastTag] = DeliveredMessage(entry: entry, consumerTag: consumer.tag)
+            }
             channels[number] = channel
             return .single(entry.message, redelivered: entry.isRedelivered, channel: number, tag: channel.lastTag)
         }
@@ -163,7 +182,10 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {}
     func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
-    func fetch(from queue: String, id: UInt32, channel: UInt16) { channels[channel]?.fetches.append((queue, id)) }
+
+    func fetch(from queue: String, id: UInt32, channel: UInt16) {
+        channels[channel]?.fetches.append(Fetch(queue: queue, id: id))
+    }
 
     /// Starts a consumer. As on RabbitMQ, a failure closes the channel.
     private func start(_ consumer: Consumer, on channel: UInt16) throws(BrokerError) {

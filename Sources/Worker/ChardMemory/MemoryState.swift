@@ -15,7 +15,7 @@ package final class MemoryState: StateStorage {
     struct Contents {
         var entries: [String: Entry] = [:]
         /// The log of tasks' writes to each document, by the document's key.
-        var logs: [String: MemoryDocuments.WriteLog] = [:]
+        var logs: [String: MemoryWriteLog] = [:]
         var counters: [MetricName: Int] = [:]
         /// The highest version so far. A new entry starts above it, so a deleted entry's versions never return.
         var lastVersion = 0

@@ -2,14 +2,16 @@ import ChardClient
 
 /// The budget of one key of a throttle, under the rules of the Redis scripts. Times are in milliseconds.
 struct MemoryThrottle: Sendable {
-    /// The cost that stands for a request that only refunds.
-    private static let refundOnly = -1
+    /// The part of the budget that cheaper tasks must leave free for a refused task.
+    private struct Reservation {
+        let cost: Int
+        let until: Int
+    }
 
     private var pausedUntil = 0
     /// Until when a task that was refused is expected to ask again.
     private var refusedUntil = 0
-    /// The cost that cheaper tasks must leave free for a refused task, and until when.
-    private var reservation = (cost: 0, until: 0)
+    private var reservation: Reservation?
     /// The recent charges, oldest first, by the period of their rate.
     private var logs: [Int: [ThrottleCharge]] = [:]
 
@@ -32,9 +34,15 @@ struct MemoryThrottle: Sendable {
 
     /// Applies a request's refund, and then charges its cost to all rates, or to none.
     mutating func charge(_ request: ThrottleRequest, now: Int) -> ThrottleReply {
-        let cost = request.cost ?? Self.refundOnly
-        let reserved = reservation.until > now ? reservation.cost : 0
-        let needed = cost < reserved ? cost + reserved : cost
+        guard let cost = request.cost, cost >= 0 else {
+            // A request without a cost only refunds, and is never refused.
+            for rate in request.rates { updateLog(of: rate, refund: request.refund, now: now) }
+            return .charged(ThrottleCharge(cost: 0, time: now))
+        }
+
+        let reserved = reservedCost(at: now)
+        let mustLeaveRoom = cost < reserved
+        let needed = mustLeaveRoom ? cost + reserved : cost
 
         var wait = max(0, pausedUntil - now)
         for rate in request.rates {
@@ -42,17 +50,22 @@ struct MemoryThrottle: Sendable {
             wait = max(wait, timeUntilFree(needed, of: rate, now: now))
         }
 
-        guard cost < 0 || wait == 0 else {
+        guard wait == 0 else {
             refusedUntil = now + wait + ThrottleRequest.retryTimeout.milliseconds
-            if request.reservesRoom, cost >= reserved { reservation = (cost: cost, until: refusedUntil) }
+            if request.reservesRoom, !mustLeaveRoom { reservation = Reservation(cost: cost, until: refusedUntil) }
             return .wait(.milliseconds(wait))
         }
 
-        if cost >= reserved { reservation = (cost: 0, until: 0) }
-        for rate in request.rates where cost > 0 {
-            record(cost, for: rate, now: now)
+        if !mustLeaveRoom { reservation = nil }
+        if cost > 0 {
+            for rate in request.rates { record(cost, for: rate, now: now) }
         }
-        return .charged(ThrottleCharge(cost: max(0, cost), time: now))
+        return .charged(ThrottleCharge(cost: cost, time: now))
+    }
+
+    private func reservedCost(at now: Int) -> Int {
+        guard let reservation, reservation.until > now else { return 0 }
+        return reservation.cost
     }
 
     /// Takes a refund back from a rate's log, and removes the charges that no longer count.

@@ -137,36 +137,28 @@ public final class TestWorker: Sendable {
     ///
     /// - Parameter roots: The first tasks of the workflows whose messages may lead to it.
     private func value(of id: String, roots: Set<String>) async throws -> CeleryValue {
-        var failure: TaskFailure?
+        // The failure of an earlier task is thrown only if the wanted task never gets a result.
+        var latestFailure: TaskFailure?
         while let next = worker.next(leadingTo: id, roots: roots) {
-            if let server = worker.missingServer(of: next) {
-                let cause = ExceptionRecord.builtin(
-                    "ConnectionError",
-                    "the task waits for \(server) to become available"
-                )
-                throw TaskFailure(id: next.task?.id ?? id, state: .retry, exception: cause)
-            }
+            try requireServers(of: next, wantedID: id)
 
             let attempt = try await RunningAttempt(next, worker).end
-            switch attempt.ending {
-            case .succeeded(let value) where attempt.id == id: return value
-            case .succeeded, .retry, .replaced, .interrupted: break
-            case .failed(let exception):
-                let taskFailure = TaskFailure(id: attempt.id, state: .failure, exception: exception)
-                guard attempt.id != id else { throw taskFailure }
-                // The failure of an earlier task is thrown only if the wanted task never gets a result.
-                failure = taskFailure
-            case .rejected(let rejected):
-                failure = TaskFailure(
-                    id: attempt.id,
-                    state: .failure,
-                    exception: .reject(reason: rejected.reason, requeue: rejected.requeue)
-                )
-            case .ignored: failure = TaskFailure(id: attempt.id, state: .pending)
+            let failure = TaskFailure(of: attempt)
+            if attempt.id == id {
+                if case .succeeded(let value) = attempt.ending { return value }
+                if case .failed = attempt.ending, let failure { throw failure }
             }
+            latestFailure = failure ?? latestFailure
         }
-        if let failure { throw failure }
+        if let latestFailure { throw latestFailure }
         return try storedValue(of: id)
+    }
+
+    /// Throws if a message waits for an unavailable server, because it would be retried forever.
+    private func requireServers(of entry: MemoryQueues.Entry, wantedID: String) throws {
+        guard let server = worker.missingServer(of: entry) else { return }
+        let cause = ExceptionRecord.builtin("ConnectionError", "the task waits for \(server) to become available")
+        throw TaskFailure(id: entry.task?.id ?? wantedID, state: .retry, exception: cause)
     }
 
     /// Returns the result of a task that has ended earlier, or as the duplicate of another.
@@ -233,6 +225,21 @@ extension SendOptions {
 }
 
 extension TaskFailure {
+    /// The failure that the sender of an attempt's task sees. Returns nil if the task has succeeded or goes on.
+    fileprivate init?(of attempt: Attempt) {
+        switch attempt.ending {
+        case .succeeded, .retry, .replaced, .interrupted:
+            return nil
+        case .failed(let exception):
+            self.init(id: attempt.id, state: .failure, exception: exception)
+        case .rejected(let rejected):
+            let exception = ExceptionRecord.reject(reason: rejected.reason, requeue: rejected.requeue)
+            self.init(id: attempt.id, state: .failure, exception: exception)
+        case .ignored:
+            self.init(id: attempt.id, state: .pending)
+        }
+    }
+
     fileprivate static func neverRun(_ id: String) -> TaskFailure {
         let text =
             """
