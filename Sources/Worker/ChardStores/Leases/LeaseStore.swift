@@ -13,75 +13,63 @@ struct LeaseStore: LeaseLedger {
     let duration: Duration
     /// Tells the queues of several virtual hosts apart that share a Redis.
     let virtualHost: String
-    /// How long it is remembered that an attempt is over, or back in the broker; its copies carry what else matters.
-    static let remembered = 30 * 86_400
+    /// How long a lease is kept after its attempt has ended or its message is back in the broker.
+    private static let retentionSeconds = 30 * 86_400
+    /// The most lapsed leases that one request returns.
+    private static let duePageSize = 100
+    /// What `lease_claim.lua` takes instead of a fence from a caller that does not hold the lease.
+    private static let noFence = -1
+    /// The reply of `LeaseScripts.store` to a caller that has lost the lease.
+    private static let storeRejected = -1
 
-    private var milliseconds: Int { max(1, Int(duration.nanoseconds / 1_000_000)) }
+    private var durationMilliseconds: Int { max(1, Int(duration.nanoseconds / 1_000_000)) }
 
-    /// The lease may be under its former key instead.
+    /// The key of an attempt's lease. A lease of an earlier release may be under its former key instead.
     func key(_ id: String, _ retries: Int) -> String {
         results.namespace.prefix + Self.key(results.key(of: id), retries)
     }
 
-    /// In the slot of the task's result.
+    /// A lease's key without the prefix. It is in the same slot of a cluster as the task's result.
     static func key(_ resultKey: String, _ retries: Int) -> String {
         "chard-lease-\(RedisSlot.tagged(resultKey)).\(retries)"
     }
 
     func index(_ queue: String) -> String { "\(results.prefix)chard-leases-\(queue)@\(virtualHost)" }
 
+    /// The key under which a lease is stored, which may be its former one.
     private func locate(_ lease: Lease) async throws -> String {
         try await results.namespace.key(Self.key(results.key(of: lease.taskID), lease.retries), on: client)
     }
 
     func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         let lease = request.lease
-        let origin: String
-        var copyFence = 0
-        var copyStarts = 0
-        switch request.origin {
-        case .new:
-            origin = "new"
-        case .redelivered:
-            origin = "redelivered"
-        case .resent:
-            origin = "resent"
-        case .copy(let fence, let starts):
-            origin = "copy"
-            copyFence = fence
-            copyStarts = starts
-        }
-
+        let origin = OriginArguments(request.origin)
         let reply = try await client.evaluateState(
             LeaseScripts.take,
             keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [
                 request.token,
-                milliseconds,
+                durationMilliseconds,
                 request.message.properties,
                 request.message.body,
                 request.worker,
-                origin,
-                copyFence,
-                copyStarts,
+                origin.name,
+                origin.copyFence,
+                origin.copyStarts,
                 request.mostStarts,
                 request.identity.digestText,
                 Receipt.confirmationTime.milliseconds,
             ]
         )
 
-        // `lease_take.lua` describes the reply.
-        let numbers = reply.array?.compactMap(\.integer) ?? []
-        switch numbers.first {
-        case 1 where numbers.count == 5:
-            try await postpone(lease.with(fence: numbers[1]), until: numbers[3])
-            return .taken(fence: numbers[1], starts: numbers[2], isIDReused: numbers[4] == 1)
-        case 0: return .hasSucceeded
-        case -2 where numbers.count == 2: return .tooManyStarts(numbers[1])
-        default:
+        switch TakeReply(reply) {
+        case .taken(let fence, let starts, let expiry, let isIDReused):
+            try await postpone(lease.with(fence: fence), until: expiry)
+            return .taken(fence: fence, starts: starts, isIDReused: isIDReused)
+        case .denied(let acquisition, let holderExpiry):
             // The holder may have died before it indexed the lease.
-            if numbers.count == 2 { try await postpone(lease.with(fence: 0), until: numbers[1]) }
-            return numbers.first == -1 ? .isDuplicate : .isBusy
+            if let holderExpiry { try await postpone(lease.with(fence: 0), until: holderExpiry) }
+            return acquisition
         }
     }
 
@@ -97,13 +85,13 @@ struct LeaseStore: LeaseLedger {
         let reply = try await client.evaluate(
             LeaseScripts.renew,
             keys: [try await locate(lease)],
-            arguments: [lease.fence, milliseconds],
+            arguments: [lease.fence, durationMilliseconds],
             timeout: duration
         )
-        switch reply.integer {
-        case -1: return .unknown
-        case 0, nil: return .lost
-        case .some(let expiry):
+        switch RenewReply(reply) {
+        case .unknown: return .unknown
+        case .lost: return .lost
+        case .renewed(let expiry):
             try await postpone(lease, until: expiry)
             return .renewed
         }
@@ -116,7 +104,13 @@ struct LeaseStore: LeaseLedger {
             LeaseScripts.restore,
             keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [
-                request.token, milliseconds, message.properties, message.body, request.worker, lease.fence, starts,
+                request.token,
+                durationMilliseconds,
+                message.properties,
+                message.body,
+                request.worker,
+                lease.fence,
+                starts,
                 isIDReused ? 1 : 0,
             ]
         )
@@ -134,14 +128,14 @@ struct LeaseStore: LeaseLedger {
             keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [bytes, results.expiry ?? 0, began, lease.fence, document.status == .success ? 1 : 0]
         )
-        return reply.integer != -1
+        return reply.integer != Self.storeRejected
     }
 
     func end(_ lease: Lease, success: Bool) async throws {
         _ = try await client.evaluate(
             LeaseScripts.end,
             keys: [try await locate(lease)],
-            arguments: [lease.fence, Self.remembered, success ? 1 : 0]
+            arguments: [lease.fence, Self.retentionSeconds, success ? 1 : 0]
         )
         try await unlist(lease)
     }
@@ -152,36 +146,30 @@ struct LeaseStore: LeaseLedger {
         try await claim(lease, fence: lease.fence, counts: counts)
     }
 
-    func claimLapsed(_ lease: Lease) async throws -> Lease.Claim { try await claim(lease, fence: -1, counts: true) }
+    func claimLapsed(_ lease: Lease) async throws -> Lease.Claim {
+        try await claim(lease, fence: Self.noFence, counts: true)
+    }
 
     private func claim(_ lease: Lease, fence: Int, counts: Bool) async throws -> Lease.Claim {
         let reply = try await client.evaluate(
             LeaseScripts.claim,
             keys: [try await locate(lease)],
-            arguments: [milliseconds, fence, counts ? 1 : 0]
+            arguments: [durationMilliseconds, fence, counts ? 1 : 0]
         )
-        let values = reply.array ?? []
-        switch values.first?.integer {
-        case 1 where values.count == 6:
-            let message = Lease.Message(properties: values[3].bytes ?? [], body: values[4].bytes ?? [])
-            let numbers = values.compactMap(\.integer)
-            return .claimed(fence: numbers[1], starts: numbers[2], message, worker: values[5].text ?? "")
-        case 0 where values.count == 2: return .notLapsed(expiry: values[1].integer ?? 0)
-        default: return .nothing
-        }
+        return Lease.Claim(reply: reply)
     }
 
     func markQueued(_ lease: Lease, fence: Int) async throws {
         _ = try await client.evaluate(
             LeaseScripts.queued,
             keys: [try await locate(lease)],
-            arguments: [fence, Self.remembered]
+            arguments: [fence, Self.retentionSeconds]
         )
         try await unlist(lease)
     }
 
     func due(_ queue: String) async throws -> [Lease] {
-        let reply = try await client.evaluate(LeaseScripts.due, keys: [index(queue)], arguments: [100])
+        let reply = try await client.evaluate(LeaseScripts.due, keys: [index(queue)], arguments: [Self.duePageSize])
         let texts = reply.array?.compactMap(\.text) ?? []
         return texts.compactMap { Lease(entry: $0, queue: queue) }
     }
