@@ -39,8 +39,9 @@ extension WorkerCore {
     var isSuspendedAndIdle: Bool {
         guard suspension.withLock({ $0.isConfirmed }) else { return false }
         let counts = pool.runners.counts
-        let hasPartitions = !(partitions?.servedPartitions.isEmpty ?? true)
-        return counts.running + counts.waiting + runs.running.count == 0 && !broker.hasWorkWithoutSlot && !hasPartitions
+        let taskCount = counts.running + counts.waiting + runs.running.count
+        guard taskCount == 0, !broker.hasWorkWithoutSlot else { return false }
+        return partitions?.servedPartitions.isEmpty ?? true
     }
 
     /// Suspends the worker for a limited time, so that it resumes if the autoscaler dies. Another call restarts the

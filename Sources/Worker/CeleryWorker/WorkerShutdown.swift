@@ -6,6 +6,27 @@ import Synchronization
 
 /// Performs the steps of a worker's shutdown in order. Each step waits for an event, but only for a limited time.
 final class WorkerShutdown: Sendable {
+    /// The longest wait of each step that no setting limits.
+    private enum Timeout {
+        /// For cancelled tasks to end.
+        static let cancellation = Duration.seconds(2)
+        /// For the leases of interrupted tasks to be released.
+        static let leaseRelease = Duration.seconds(5)
+        /// For the work on messages that occupies no slot.
+        static let workWithoutSlot = Duration.seconds(2)
+        /// For results to be stored and messages to be acknowledged.
+        static let settlement = Duration.seconds(10)
+        /// For the connections to close.
+        static let disconnection = Duration.seconds(5)
+        /// For parked and delayed tasks to be returned while the broker is unavailable.
+        static let returnWithoutBroker = Duration.seconds(2)
+    }
+
+    /// A grace period of this length stands for Celery's, which has no limit.
+    private static let unlimitedGracePeriod = Duration.seconds(30 * 86400)
+    private static let echoPollInterval = Duration.milliseconds(10)
+    private static let maxEchoPolls = 100
+
     private let core: WorkerCore
     private let reactor: Reactor
     private let start = ContinuousClock.now
@@ -29,7 +50,7 @@ final class WorkerShutdown: Sendable {
         core.background.add { await self.returnWaitingTasks() }
 
         // Another worker continues the tasks with leases, so they stop now.
-        for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
+        for run in core.runs.running.all where run.holdsLease { run.stop(.shutdown) }
         if await !waitForRunningTasks() { await interruptRunningTasks() }
         await waitForSettlement()
 
@@ -61,8 +82,7 @@ final class WorkerShutdown: Sendable {
     /// Waits for the running tasks as long as the kind of shutdown allows. Returns whether all have ended.
     private func waitForRunningTasks() async -> Bool {
         if !isCold {
-            // The longest grace period stands for Celery's, which has no limit.
-            let isLimited = settings.gracePeriod < .seconds(30 * 86400)
+            let isLimited = settings.gracePeriod < Self.unlimitedGracePeriod
             let limit = isLimited ? ", at most \(settings.gracePeriod.secondsText) s" : ""
             core.logger.notice(
                 "worker: Warm shutdown (MainProcess): waiting for \(core.runs.running.count) running tasks\(limit)"
@@ -82,12 +102,12 @@ final class WorkerShutdown: Sendable {
     private func interruptRunningTasks() async {
         let running = core.runs.running
         for run in running.all { run.stop(.shutdown) }
-        await changes.wait(atMost: .seconds(2)) { running.count == 0 }
+        await changes.wait(atMost: Timeout.cancellation) { running.count == 0 }
         await core.waitForSignalledPythonTasks(until: start + settings.gracePeriod)
         await core.killPythonTasks()
         core.settlement.handBackLeases()
         await core.settlement.abandonRuns()
-        await changes.wait(atMost: .seconds(5)) { !running.all.contains { $0.delivery.hold?.isHeld == true } }
+        await changes.wait(atMost: Timeout.leaseRelease) { !running.all.contains(where: \.holdsLease) }
     }
 
     // MARK: Connections
@@ -95,19 +115,26 @@ final class WorkerShutdown: Sendable {
     /// Waits until the results are stored and the acknowledgements are confirmed.
     private func waitForSettlement() async {
         let broker = core.broker
-        await changes.wait(atMost: .seconds(2)) { !broker.hasWorkWithoutSlot }
-        await changes.wait(atMost: .seconds(10)) { core.outbox.isEmpty && broker.isSettled.load(ordering: .acquiring) }
+        await changes.wait(atMost: Timeout.workWithoutSlot) { !broker.hasWorkWithoutSlot }
+        await changes.wait(atMost: Timeout.settlement) {
+            core.outbox.isEmpty && broker.isSettled.load(ordering: .acquiring)
+        }
         await changes.wait(atMost: Receipt.confirmationTime) { broker.hasCleanedUp }
-        // `ResultEchoes` does not notify `changes`, so it is polled.
-        for _ in 0..<100 where core.celery.results?.echoes.isEmpty == false {
-            try? await Task.sleep(for: .milliseconds(10))
+        await waitForResultEchoes()
+    }
+
+    /// Polls, because `ResultEchoes` does not notify `changes`.
+    private func waitForResultEchoes() async {
+        guard let results = core.celery.results else { return }
+        for _ in 0..<Self.maxEchoPolls where !results.echoes.isEmpty {
+            try? await Task.sleep(for: Self.echoPollInterval)
         }
     }
 
     private func disconnect() async {
         reactor.stop()
         core.control.stop()
-        await changes.wait(atMost: .seconds(5)) {
+        await changes.wait(atMost: Timeout.disconnection) {
             core.broker.hasEnded.load(ordering: .acquiring) && core.control.hasEnded
         }
         isDisconnected.store(true, ordering: .releasing)
@@ -131,8 +158,14 @@ final class WorkerShutdown: Sendable {
     /// unavailable.
     private func waitForReturnedTasks() async {
         let remaining = settings.gracePeriod - (ContinuousClock.now - start)
-        let isDone = await changes.wait(atMost: .seconds(2)) { hasReturnedTasks.load(ordering: .acquiring) }
+        let isDone = await changes.wait(atMost: Timeout.returnWithoutBroker) {
+            hasReturnedTasks.load(ordering: .acquiring)
+        }
         guard !isDone, core.broker.connection.isConnected else { return }
         await changes.wait(atMost: remaining) { hasReturnedTasks.load(ordering: .acquiring) || isCold }
     }
+}
+
+extension TaskRun {
+    fileprivate var holdsLease: Bool { delivery.hold?.isHeld ?? false }
 }

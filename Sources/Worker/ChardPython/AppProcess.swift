@@ -41,6 +41,11 @@ package final class AppProcess: Sendable {
 
     private typealias Reply = AsyncThrowingStream<CeleryValue, any Error>.Continuation
 
+    private struct PendingRequest {
+        let sent: MonotonicTime
+        let reply: Reply
+    }
+
     private struct State {
         var child: Child?
         /// The app's last description, which is kept while the process is being replaced.
@@ -48,7 +53,7 @@ package final class AppProcess: Sendable {
         /// Why the process is unavailable. Nil while it serves requests.
         var problem: String? = "it is being imported"
         /// The requests without a reply, by number. A request stays here after its timeout, so that a hang is noticed.
-        var requests: [Int: (sent: MonotonicTime, reply: Reply)] = [:]
+        var requests: [Int: PendingRequest] = [:]
         var lastNumber = 0
         var hasStarted = false
         var isClosed = false
@@ -61,6 +66,8 @@ package final class AppProcess: Sendable {
     static let running = Mutex<[AppProcess]>([])
     /// Bounds the memory of requests that wait for a process that hangs.
     private static let maxRequests = 50_000
+    private static let minHangLimit = Duration.seconds(60)
+    private static let supervisionInterval = Duration.seconds(1)
 
     private let source: Source
     private let celery: Celery
@@ -69,7 +76,7 @@ package final class AppProcess: Sendable {
     private let state = Mutex(State())
 
     /// A request that takes this long is assumed to hang.
-    private var hangLimit: Duration { max(timeout, .seconds(60)) }
+    private var hangLimit: Duration { max(timeout, Self.minHangLimit) }
 
     /// - Parameter timeout: The timeout of requests that have none of their own.
     package init(_ source: Source, for celery: Celery, clock: any EngineClock, timeout: Duration) {
@@ -86,19 +93,10 @@ package final class AppProcess: Sendable {
 
     /// Starts the process, and returns when it has imported the app.
     package func start() async throws {
-        let (reports, first) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
+        let (reports, reporter) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
         let callbacks = FramedChild.Callbacks(
-            onFrame: { [self] frame in
-                let value = (try? JSONParser.parse(frame)) ?? .null
-                // The only frame without a request's number is the app's description.
-                guard let number = value["number"]?.intValue else {
-                    _ = first.yield(value)
-                    return
-                }
-                let request = state.withLock { $0.requests.removeValue(forKey: number) }
-                request?.reply.yield(value)
-            },
-            onEnd: { [self] end in first.finish(throwing: ended(end)) }
+            onFrame: { [self] frame in dispatch((try? JSONParser.parse(frame)) ?? .null, descriptionTo: reporter) },
+            onEnd: { [self] end in reporter.finish(throwing: recordEnd(end)) }
         )
 
         let child = try connect(callbacks)
@@ -114,6 +112,17 @@ package final class AppProcess: Sendable {
             child.kill()
             throw AppUnavailable("cannot load the Celery app: \(error)")
         }
+    }
+
+    /// Passes a frame to the request that waits for it. The only frame without a request's number is the app's
+    /// description.
+    private func dispatch(_ frame: CeleryValue, descriptionTo reporter: Reply) {
+        guard let number = frame["number"]?.intValue else {
+            reporter.yield(frame)
+            return
+        }
+        let request = state.withLock { $0.requests.removeValue(forKey: number) }
+        request?.reply.yield(frame)
     }
 
     /// Starts the process or connects to it. It holds the lock, so that the child is known before its end is reported.
@@ -153,8 +162,12 @@ package final class AppProcess: Sendable {
     }
 
     private func killIfHanging() {
-        let (child, oldest) = state.withLock { ($0.child, $0.requests.values.lazy.map(\.sent).min()) }
-        guard let child, let oldest, oldest.advanced(by: hangLimit) < .now else { return }
+        let hangingChild = state.withLock { state -> Child? in
+            guard let oldest = state.requests.values.lazy.map(\.sent).min() else { return nil }
+            return oldest.advanced(by: hangLimit) < .now ? state.child : nil
+        }
+        guard let child = hangingChild else { return }
+
         let seconds = hangLimit.secondsText
         celery.logger.error("the Celery app has not answered a request for \(seconds) s; replacing its process")
         child.kill()
@@ -162,7 +175,7 @@ package final class AppProcess: Sendable {
 
     /// Replaces a process that has ended or hangs.
     package func supervise() async {
-        await BackgroundLoop("running the Celery app", every: .seconds(1), for: celery) { [self] _ in
+        await BackgroundLoop("running the Celery app", every: Self.supervisionInterval, for: celery) { [self] _ in
             killIfHanging()
             let (isRunning, problem) = state.withLock { ($0.child != nil, $0.problem) }
             guard !isRunning else { return nil }
@@ -179,10 +192,11 @@ package final class AppProcess: Sendable {
         do {
             return try await ask("build_all", ["calls": .array(calls)])
         } catch CeleryError.timedOut {
+            let advice = setting.map { ", or raise \($0)" } ?? ""
             let error = AppUnavailable(
                 """
                 the Celery app has not built a message in \(timeout.secondsText) s; check its routers, apply_async \
-                overrides and publish receivers for slow calls\(setting.map { ", or raise \($0)" } ?? "")
+                overrides and publish receivers for slow calls\(advice)
                 """
             )
             celery.troubles.note("calling the Celery app", error, isBypassed: true)
@@ -200,14 +214,7 @@ package final class AppProcess: Sendable {
     ) async throws -> CeleryValue {
         let timeout = timeout ?? self.timeout
         let (replies, reply) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
-        let (child, number) = try state.withLock { state throws(AppUnavailable) in
-            guard let child = state.child, state.problem == nil, state.requests.count < Self.maxRequests else {
-                throw AppUnavailable(state.problem ?? "it does not keep up with the requests")
-            }
-            state.lastNumber += 1
-            state.requests[state.lastNumber] = (.now, reply)
-            return (child, state.lastNumber)
-        }
+        let (child, number) = try register(reply)
 
         let frame: CeleryValue = [.int(number), .string(operation), .double(timeout.secondsValue), .map(arguments)]
         child.send(JSONWriter.bytes(frame))
@@ -222,6 +229,19 @@ package final class AppProcess: Sendable {
         return value
     }
 
+    /// Records a request as pending, and returns its number and the process to send it to.
+    private func register(_ reply: Reply) throws(AppUnavailable) -> (child: Child, number: Int) {
+        try state.withLock { state throws(AppUnavailable) in
+            if let problem = state.problem { throw AppUnavailable(problem) }
+            guard let child = state.child, state.requests.count < Self.maxRequests else {
+                throw AppUnavailable("it does not keep up with the requests")
+            }
+            state.lastNumber += 1
+            state.requests[state.lastNumber] = PendingRequest(sent: .now, reply: reply)
+            return (child, state.lastNumber)
+        }
+    }
+
     /// Lets the process exit, and starts no other.
     package func close() {
         let child = state.withLock { state in
@@ -232,7 +252,7 @@ package final class AppProcess: Sendable {
     }
 
     /// Records the end of the process, and fails its pending requests with the error that it returns.
-    private func ended(_ end: FramedChild.End) -> AppUnavailable {
+    private func recordEnd(_ end: FramedChild.End) -> AppUnavailable {
         let reason =
             switch end {
             case .notStarted(let error): "\(error)"

@@ -13,26 +13,54 @@ package struct ImplicitApp {
     private static let daemons: Set = ["worker", "beat"]
     private static let celeryClients: Set = ["call", "control", "events", "inspect", "purge", "result", "status"]
 
+    /// The variables that only a Python app reads, each with the one that Chard reads instead.
+    private static let replacedVariables: KeyValuePairs = [
+        "BROKER_URL": "CELERY_BROKER_URL",
+        "CELERY_BROKER": "CELERY_BROKER_URL",
+        "RESULT_BACKEND": "CELERY_RESULT_BACKEND",
+    ]
+
     /// A name that may lead to an app.
     private struct Candidate {
-        /// The variable, option or file that has the name.
-        let source: String
+        /// Where the name comes from.
+        enum Source {
+            case variable(String)
+            case option(String)
+            case file(String)
+
+            var name: String {
+                switch self {
+                case .variable(let name), .option(let name), .file(let name): name
+                }
+            }
+        }
+
+        /// What the name refers to.
+        enum Kind {
+            case app
+            case settings
+            case loader
+        }
+
+        /// The aliases of Celery's own loaders, which exist wherever Celery does.
+        private static let loaderAliases: Set = ["app", "default", "django"]
+
+        let source: Source
         let search: ModuleSearch
         /// The value for `-A` if the module exists.
         let app: String
 
-        /// Returns nil if the source has no value.
-        ///
-        /// - Parameters:
-        ///   - isDoubtful: Whether the value may be meant for another program.
-        ///   - isApp: Whether the value names an app, and not a module of settings or a loader.
-        init?(_ source: String, _ value: String?, isDoubtful: Bool, isApp: Bool = false) {
-            guard let value else { return nil }
-            // These are the aliases of Celery's own loaders.
-            let isAlias = source.uppercased().hasSuffix("LOADER") && ["app", "default", "django"].contains(value)
+        /// Whether the command line has the name, so that it is certainly meant for this command.
+        var isOption: Bool {
+            if case .option = source { true } else { false }
+        }
+
+        /// - Parameter isDoubtful: Whether the name may be meant for another program.
+        init(_ name: String, of kind: Kind, from source: Source, isDoubtful: Bool) {
+            let isAlias = kind == .loader && !isDoubtful && Self.loaderAliases.contains(name)
             self.source = source
-            search = ModuleSearch(isAlias && !isDoubtful ? "celery" : value, isDoubtful: isDoubtful)
-            app = isApp ? value : ImplicitApp.defaultApp
+            search = ModuleSearch(isAlias ? "celery" : name, isDoubtful: isDoubtful)
+            app = kind == .app ? name : ImplicitApp.defaultApp
         }
     }
 
@@ -55,17 +83,27 @@ package struct ImplicitApp {
 
     /// The command line with `-A` and `--workdir`, if there is an app.
     package func completed() throws -> [String] {
-        let workdir = arguments.value(of: "--workdir") == nil ? variables["CELERY_WORKDIR"] : nil
-        let withWorkdir = (workdir.map { ["--workdir", $0] } ?? []) + arguments
-        if let named = PythonCommandLine(arguments) { return named.asksForHelp ? arguments : withWorkdir }
+        if let named = PythonCommandLine(arguments) { return named.asksForHelp ? arguments : argumentsWithWorkdir }
+        guard let command = line.command, mayUseApp(command) else { return arguments }
 
-        guard let command = line.command, !Self.commandsWithoutApp.contains(command),
-            !line.rest.contains("hash-password"),
-            PythonCommandLine(["-A", ""] + arguments)?.asksForHelp == false
-        else { return arguments }
-        if let app = try app(for: command) { return ["-A", app] + withWorkdir }
+        if let app = try findApp(for: command) { return ["-A", app] + argumentsWithWorkdir }
         noteUnreadVariables(of: command)
         return arguments
+    }
+
+    /// The arguments, with `--workdir` added if only its variable is set.
+    private var argumentsWithWorkdir: [String] {
+        guard arguments.value(of: "--workdir") == nil, let workdir = variables["CELERY_WORKDIR"] else {
+            return arguments
+        }
+        return ["--workdir", workdir] + arguments
+    }
+
+    private func mayUseApp(_ command: String) -> Bool {
+        if Self.commandsWithoutApp.contains(command) || line.rest.contains("hash-password") { return false }
+        // `PythonCommandLine` parses only a line that names an app, so it gets a placeholder.
+        guard let lineWithApp = PythonCommandLine(["-A", ""] + arguments) else { return false }
+        return !lineWithApp.asksForHelp
     }
 
     private var directory: String { arguments.value(of: "--workdir") ?? variables["CELERY_WORKDIR"] ?? "." }
@@ -77,31 +115,40 @@ package struct ImplicitApp {
 
     /// The names that may lead to an app, in Celery's order of precedence.
     private var candidates: [Candidate] {
-        let hasModule = !hasSettingsFile && exists("\(directory)/celeryconfig.py")
         let all = [
-            Candidate("APP", variables["APP"], isDoubtful: true, isApp: true),
-            Candidate("CELERY_APP", variables["CELERY_APP"], isDoubtful: false, isApp: true),
-            Candidate("--config", module(namedBy: "--config"), isDoubtful: false),
-            Candidate("--loader", module(namedBy: "--loader"), isDoubtful: false),
-            Candidate("CONFIG_MODULE", variables["CONFIG_MODULE"], isDoubtful: true),
-            Candidate("CELERY_CONFIG", variables["CELERY_CONFIG"], isDoubtful: true),
-            Candidate("CELERY_CONFIG_MODULE", variables["CELERY_CONFIG_MODULE"], isDoubtful: false),
-            Candidate("LOADER", variables["LOADER"], isDoubtful: true),
-            Candidate("CELERY_LOADER", variables["CELERY_LOADER"], isDoubtful: false),
-            Candidate("celeryconfig.py", hasModule ? "celeryconfig" : nil, isDoubtful: true),
+            candidate(variable: "APP", of: .app, isDoubtful: true),
+            candidate(variable: "CELERY_APP", of: .app, isDoubtful: false),
+            candidate(option: "--config", of: .settings),
+            candidate(option: "--loader", of: .loader),
+            candidate(variable: "CONFIG_MODULE", of: .settings, isDoubtful: true),
+            candidate(variable: "CELERY_CONFIG", of: .settings, isDoubtful: true),
+            candidate(variable: "CELERY_CONFIG_MODULE", of: .settings, isDoubtful: false),
+            candidate(variable: "LOADER", of: .loader, isDoubtful: true),
+            candidate(variable: "CELERY_LOADER", of: .loader, isDoubtful: false),
+            defaultSettingsModule,
         ]
         return all.compactMap(\.self)
     }
 
-    /// The value of a global option, unless it is the path of a file.
-    private func module(namedBy option: String) -> String? {
-        guard let value = line.words.value(of: option), !exists(value) else { return nil }
-        return value
+    private func candidate(variable: String, of kind: Candidate.Kind, isDoubtful: Bool) -> Candidate? {
+        guard let name = variables[variable] else { return nil }
+        return Candidate(name, of: kind, from: .variable(variable), isDoubtful: isDoubtful)
     }
 
-    /// The value for `-A` of the first candidate that exists. Throws if a name that is certainly meant for the command
-    /// cannot be found.
-    private func app(for command: String) throws -> String? {
+    /// The value of a global option, unless it is the path of a file.
+    private func candidate(option: String, of kind: Candidate.Kind) -> Candidate? {
+        guard let name = line.words.value(of: option), !exists(name) else { return nil }
+        return Candidate(name, of: kind, from: .option(option), isDoubtful: false)
+    }
+
+    private var defaultSettingsModule: Candidate? {
+        guard !hasSettingsFile, exists("\(directory)/celeryconfig.py") else { return nil }
+        return Candidate("celeryconfig", of: .settings, from: .file("celeryconfig.py"), isDoubtful: true)
+    }
+
+    /// Has Python search for the candidates, and returns the value for `-A` of the first that exists. Throws if a name
+    /// that is certainly meant for the command cannot be found.
+    private func findApp(for command: String) throws -> String? {
         let interpreter = arguments.value(of: "--python")
         // A name such as APP may mean something else in a deployment that has Chard's own settings.
         for candidate in candidates where !(candidate.search.isDoubtful && hasSettingsFile) {
@@ -109,19 +156,26 @@ package struct ImplicitApp {
             if outcome == .found { return candidate.app }
             if candidate.search.isDoubtful { continue }
 
-            let python = PythonProgram(interpreter: interpreter, arguments: []).interpreter
-            let reason = outcome == .noPython ? "cannot be started" : "cannot find that module"
-            let problem = "\(candidate.source) names \(candidate.search.name), but \(python) \(reason)"
-            guard candidate.source.hasPrefix("--") || needsApp(command, hasPython: outcome != .noPython) else {
-                note("running without a Python app: \(problem)")
-                return nil
-            }
-            throw CeleryError.notRunning(
-                "\(problem); start in the app's directory, and select its interpreter with --python. "
-                    + "To run without a Python app, remove \(candidate.source)"
-            )
+            try reportMissing(candidate, for: command, hasPython: outcome != .noPython)
+            return nil
         }
         return nil
+    }
+
+    /// Throws if the command must not run without the candidate's app, and otherwise prints a note.
+    private func reportMissing(_ candidate: Candidate, for command: String, hasPython: Bool) throws {
+        let source = candidate.source.name
+        let python = PythonProgram(interpreter: arguments.value(of: "--python"), arguments: []).interpreter
+        let reason = hasPython ? "cannot find that module" : "cannot be started"
+        let problem = "\(source) names \(candidate.search.name), but \(python) \(reason)"
+
+        if candidate.isOption || needsApp(command, hasPython: hasPython) {
+            throw CeleryError.notRunning(
+                "\(problem); start in the app's directory, and select its interpreter with --python. "
+                    + "To run without a Python app, remove \(source)"
+            )
+        }
+        note("running without a Python app: \(problem)")
     }
 
     /// Whether continuing without the app could do harm. A worker would reject every task of the app's queues.
@@ -136,23 +190,25 @@ package struct ImplicitApp {
     /// Python workers beside this one.
     private func noteUnreadVariables(of command: String) {
         guard Self.daemons.contains(command) || Self.celeryClients.contains(command) else { return }
-        // CELERY_RESULT_… are settings of the backend, and Chard's own settings read CELERY_WORKER_REVOKE….
-        var names = variables.keys.filter {
-            $0.hasPrefix("CELERY_\(command.uppercased())_") && command != "result"
-                && !$0.hasPrefix("CELERY_WORKER_REVOKE")
-        }
-        if !hasSettingsFile {
-            let replacements: KeyValuePairs = [
-                "BROKER_URL": "CELERY_BROKER_URL",
-                "CELERY_BROKER": "CELERY_BROKER_URL",
-                "RESULT_BACKEND": "CELERY_RESULT_BACKEND",
-            ]
-            for (name, own) in replacements where variables[name] != nil {
-                let isOwnSet = variables[own] != nil || variables[own + ConfigKeys.fileSuffix] != nil
-                if !isOwnSet { names.append(name) }
-            }
-        }
+        let names = optionVariables(of: command) + unreplacedVariables
         guard !names.isEmpty else { return }
         note("not read without a Python app (-A or CELERY_APP): \(names.sorted().joined(separator: ", "))")
+    }
+
+    /// The variables that are set and that Celery would read as options of the command.
+    private func optionVariables(of command: String) -> [String] {
+        // CELERY_RESULT_… are settings of the backend, and Chard's own settings read CELERY_WORKER_REVOKE….
+        guard command != "result" else { return [] }
+        let prefix = "CELERY_\(command.uppercased())_"
+        return variables.keys.filter { $0.hasPrefix(prefix) && !$0.hasPrefix("CELERY_WORKER_REVOKE") }
+    }
+
+    /// The variables that are set and name a server, while nothing that Chard reads takes their place.
+    private var unreplacedVariables: [String] {
+        guard !hasSettingsFile else { return [] }
+        return Self.replacedVariables.compactMap { name, replacement in
+            let isReplaced = variables[replacement] != nil || variables[replacement + ConfigKeys.fileSuffix] != nil
+            return variables[name] != nil && !isReplaced ? name : nil
+        }
     }
 }

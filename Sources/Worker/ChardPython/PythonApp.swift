@@ -9,6 +9,8 @@ import Synchronization
 /// The Celery app that `-A` names.
 package final class PythonApp: Sendable {
     private static let loaded = Mutex<PythonApp?>(nil)
+    /// How often the log file is opened again, to follow logrotate as Python's handler does.
+    private static let logReopenInterval = Duration.seconds(1)
 
     /// The app of this process's command line.
     package static var current: PythonApp? { loaded.withLock { $0 } }
@@ -39,12 +41,20 @@ package final class PythonApp: Sendable {
         if line.asksForHelp { return line.withoutApp }
 
         // This blocks on purpose. The main thread exits when `main` first suspends, and would then keep the old user.
+        return try blockUntilDone { try await load(line, isWorkerProgram: isWorkerProgram) }
+    }
+
+    /// Runs an operation in a task of its own, and blocks this thread until it has ended.
+    private static func blockUntilDone(
+        _ operation: @escaping @Sendable () async throws -> [String]
+    ) throws -> [String] {
+        // The initial value is replaced before it is read.
         let result = Mutex<Result<[String], any Error>>(.success([]))
         let isDone = DispatchSemaphore(value: 0)
         Task.detached {
             do {
-                let rest = try await load(line, isWorkerProgram: isWorkerProgram)
-                result.withLock { $0 = .success(rest) }
+                let value = try await operation()
+                result.withLock { $0 = .success(value) }
             } catch {
                 result.withLock { $0 = .failure(error) }
             }
@@ -70,13 +80,9 @@ package final class PythonApp: Sendable {
         for variable in AppSettings.urlVariables {
             SecretFiles.watch(variable, in: ProcessInfo.processInfo.environment)
         }
-        var sources: SourceWatch?
-        if isWorker, line.asksForReload {
-            let searchPath = ProcessInfo.processInfo.environment["PYTHONPATH"]
-            sources = SourceWatch(directory: line.workingDirectory ?? ".", searchPath: searchPath)
-        }
+        let sources = isWorker && line.asksForReload ? watchSources(of: line) : nil
 
-        let loader = try await start(program, isChild ? .describe : .run, retryingAfter: sources)
+        let loader = try await start(program, mode: isChild ? .describe : .run, retryingAfter: sources)
         if loader.manifest.isForCelery {
             await loader.exit.wait()
             throw program.handOver()
@@ -84,21 +90,33 @@ package final class PythonApp: Sendable {
         if !isChild { try await prepareProcess(loader) }
 
         let app = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram, sources: sources)
-        loaded.withLock { $0 = app }
-        AppSettings.loaded.withLock { $0 = loader.manifest }
-        if !isChild {
-            AppSender.connect.withLock { connect in
-                connect = { celery in app.connection(for: celery) }
-            }
-        }
+        app.makeCurrent(buildsMessages: !isChild)
+        // A worker program's arguments begin with the `worker` that `asWorker` has added.
         return Array(loader.manifest.arguments.dropFirst(isWorkerProgram ? 1 : 0))
+    }
+
+    private static func watchSources(of line: PythonCommandLine) -> SourceWatch {
+        let searchPath = ProcessInfo.processInfo.environment["PYTHONPATH"]
+        return SourceWatch(directory: line.workingDirectory ?? ".", searchPath: searchPath)
+    }
+
+    /// Makes this the app of the process, and the source of its settings.
+    ///
+    /// - Parameter buildsMessages: Whether the app also builds the messages that the process sends.
+    private func makeCurrent(buildsMessages: Bool) {
+        Self.loaded.withLock { $0 = self }
+        AppSettings.loaded.withLock { $0 = manifest }
+        guard buildsMessages else { return }
+        AppSender.connect.withLock { connect in
+            connect = { celery in self.connection(for: celery) }
+        }
     }
 
     /// Imports the app. With `--reload`, an error in the app does not end the program, and the import is repeated when
     /// a file changes.
     private static func start(
         _ program: PythonProgram,
-        _ mode: PythonProgram.Mode,
+        mode: PythonProgram.Mode,
         retryingAfter sources: SourceWatch?
     ) async throws -> PythonLoader {
         guard let sources else { return try await PythonLoader.start(program, mode) }
@@ -150,11 +168,14 @@ package final class PythonApp: Sendable {
         if !manifest.replacement.isEmpty, !manifest.runsCeleryBeat { throw await becomeReplacement(loader) }
         if let (user, group, groups) = manifest.user { try OwnProcess.become(user: user, group: group, groups: groups) }
         if let path = manifest.pidFile { try PIDFile.create(path) }
-        guard let path = manifest.logFile else { return }
+        if let path = manifest.logFile { try redirectLog(to: path) }
+    }
+
+    /// Sends standard error to a file, and keeps opening that again for the life of the process.
+    private static func redirectLog(to path: String) throws {
         try OwnProcess.redirectErrors(to: path)
-        // The file is opened again each second to follow logrotate, as Python's handler does.
         Task {
-            while (try? await Task.sleep(for: .seconds(1))) != nil { try? OwnProcess.redirectErrors(to: path) }
+            while (try? await Task.sleep(for: logReopenInterval)) != nil { try? OwnProcess.redirectErrors(to: path) }
         }
     }
 }

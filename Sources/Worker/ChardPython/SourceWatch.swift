@@ -21,6 +21,8 @@ package final class SourceWatch: Sendable {
     private static let quietTime = Duration.milliseconds(100)
     /// After this many changes, the reload no longer waits for a quiet time.
     private static let maxPendingChanges = 20
+    /// The pause after a scan is at least this multiple of its duration, so that a large or slow folder costs little.
+    private static let pausePerScanTime = 10
     /// How many files and folders one scan reads at most.
     private static let maxEntries = 50_000
     private static let ignored: Set<String> = ["__pycache__", "node_modules", "site-packages", "dist-packages"]
@@ -48,7 +50,8 @@ package final class SourceWatch: Sendable {
         }
     }
 
-    /// Waits for a change, and returns a line for the log. Returns nil if it is cancelled or `isOver` holds first.
+    /// Waits for a change, removes the bytecode of the changed files, and returns a line for the log. Returns nil if it
+    /// is cancelled or `isOver` holds first.
     package func nextChange(isOver: @Sendable () -> Bool = { false }) async -> String? {
         var pause = Self.interval
         var changed: [String] = []
@@ -57,11 +60,13 @@ package final class SourceWatch: Sendable {
             let new = update()
             // A file that never stops changing must not hold up the reload.
             if !changed.isEmpty, new.isEmpty || changed.count > Self.maxPendingChanges {
-                return announce(changed + new)
+                let files = changed + new
+                for file in Set(files) { Self.removeBytecode(of: file) }
+                return summary(of: files)
             }
             changed += new
-            // Scanning a large or slow folder takes at most a tenth of the time.
-            pause = changed.isEmpty ? max(Self.interval, (ContinuousClock.now - start) * 10) : Self.quietTime
+            let scanTime = ContinuousClock.now - start
+            pause = changed.isEmpty ? max(Self.interval, scanTime * Self.pausePerScanTime) : Self.quietTime
         }
         return nil
     }
@@ -80,18 +85,23 @@ package final class SourceWatch: Sendable {
             let (files, isComplete) = Self.scan(state.roots)
             if !isComplete, !exchange(&state.hasWarned, with: true) {
                 StandardError.write(
-                    "note: --reload watches only the first \(Self.maxEntries) files; start the worker in the app's folder"
+                    """
+                    note: --reload watches only the first \(Self.maxEntries) files; start the worker in the app's \
+                    folder
+                    """
                 )
             }
             let before = exchange(&state.files, with: files)
-            return files == before ? [] : Set(files.keys).union(before.keys).filter { files[$0] != before[$0] }.sorted()
+            guard files != before else { return [] }
+
+            let allPaths = Set(files.keys).union(before.keys)
+            return allPaths.filter { files[$0] != before[$0] }.sorted()
         }
     }
 
-    /// Removes the bytecode of the changed files, and describes the change for the log.
-    private func announce(_ changed: [String]) -> String {
+    /// Describes a change for the log.
+    private func summary(of changed: [String]) -> String {
         let files = Set(changed)
-        for file in files { Self.removeBytecode(of: file) }
         let name = changed[0].trimmingPrefix(directory + "/")
         let others = files.count > 1 ? " and \(files.count - 1) more" : ""
         return "\(name)\(others) changed"

@@ -20,24 +20,40 @@ extension Celery {
         return await withTaskGroup(of: Bool.self) { [logger] group in
             group.addTask {
                 guard await SecretFiles.haveChanged(failure, logger: logger, while: isFailing) else { return false }
-                // A restart with an invalid queues.yaml would end the program, so it waits until the file is valid.
-                while changes?.isValid == false {
-                    guard (try? await Task.sleep(for: .seconds(2))) != nil else { return false }
-                }
-                return true
+                guard let changes else { return true }
+                return await changes.waitUntilValid()
             }
             group.addTask {
-                while let changes, await changes.next() {
-                    await finishWork()
-                    if Task.isCancelled { break }
-                    if changes.isValid { return true }
-                    resumeWork()
-                }
-                return false
+                guard let changes else { return false }
+                return await changes.waitForRestart(finishWork: finishWork, resumeWork: resumeWork)
             }
             defer { group.cancelAll() }
             for await isNeeded in group where isNeeded { return true }
             return false
         }
+    }
+}
+
+extension SettingsChanges {
+    private static let validityPollInterval = Duration.seconds(2)
+
+    /// Waits until queues.yaml is valid, because a restart with an invalid one would end the program. Returns false if
+    /// the task is cancelled.
+    fileprivate func waitUntilValid() async -> Bool {
+        while !isValid {
+            guard (try? await Task.sleep(for: Self.validityPollInterval)) != nil else { return false }
+        }
+        return true
+    }
+
+    /// Waits for a change that is still valid when the work has finished. Returns false if the task is cancelled.
+    fileprivate func waitForRestart(finishWork: () async -> Void, resumeWork: () -> Void) async -> Bool {
+        while await next() {
+            await finishWork()
+            if Task.isCancelled { return false }
+            if isValid { return true }
+            resumeWork()
+        }
+        return false
     }
 }

@@ -32,9 +32,7 @@ package final class WorkerRuntime: Sendable {
         do {
             try await companion?.begin(worker)
             worker.onStop { [companion] in Task { await companion?.withdraw() } }
-            let imageGuard = WorkerImageGuard(celery, isChard: isChard)
-            if try await imageGuard?.allowsStart(unless: worker.core.shutdown) != false {
-                worker.core.background.add { [core = worker.core] in await imageGuard?.record(whenReady: core) }
+            if try await passImageGuard(isChard: isChard) {
                 try await ProgramServices(services, of: worker).run { try await self.consume() }
             }
         } catch {
@@ -42,6 +40,15 @@ package final class WorkerRuntime: Sendable {
             throw error
         }
         await finish()
+    }
+
+    /// Checks the worker's image, and has it recorded when the worker is ready. Returns false if a shutdown begins
+    /// first.
+    private func passImageGuard(isChard: Bool) async throws -> Bool {
+        guard let imageGuard = WorkerImageGuard(celery, isChard: isChard) else { return true }
+        guard try await imageGuard.allowsStart(unless: worker.core.shutdown) else { return false }
+        worker.core.background.add { [core = worker.core] in await imageGuard.record(whenReady: core) }
+        return true
     }
 
     /// Runs as a service of the app's own group.

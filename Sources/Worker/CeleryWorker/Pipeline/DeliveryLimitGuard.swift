@@ -24,12 +24,11 @@ struct DeliveryLimitGuard: WorkerComponent {
     func indices(of batch: DeliveryBatch, lanes: [Lane]) -> Set<Int> {
         var nearLimit: Set<Int> = []
         for (index, delivery) in batch.deliveries.enumerated() where delivery.redelivered {
-            guard let queueIndex = Lane.index(ofChannel: delivery.channel), queueIndex < lanes.count,
-                let count = Self.deliveryCount(of: batch.bytes[delivery.properties])
-            else { continue }
-            if count >= (lanes[queueIndex].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries) {
-                nearLimit.insert(index)
-            }
+            guard let queueIndex = Lane.index(ofChannel: delivery.channel), queueIndex < lanes.count else { continue }
+            guard let count = Self.deliveryCount(of: batch.bytes[delivery.properties]) else { continue }
+
+            let limit = lanes[queueIndex].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries
+            if count >= limit { nearLimit.insert(index) }
         }
         return nearLimit
     }
@@ -37,9 +36,9 @@ struct DeliveryLimitGuard: WorkerComponent {
     /// A quorum queue's delivery count, or nil for other queues. The header's name is searched first, which is cheaper
     /// than decoding.
     private static func deliveryCount(of properties: ArraySlice<UInt8>) -> Int? {
-        guard properties.firstRange(of: countHeader) != nil,
-            case .int(let count)? = try? BasicProperties(decoding: Array(properties)).headers?["x-delivery-count"]
-        else { return nil }
+        guard properties.firstRange(of: countHeader) != nil else { return nil }
+        let headers = try? BasicProperties(decoding: Array(properties)).headers
+        guard case .int(let count)? = headers?["x-delivery-count"] else { return nil }
         return count
     }
 
@@ -52,21 +51,22 @@ struct DeliveryLimitGuard: WorkerComponent {
             // A full queue may accept some of them, and those must not run here too.
             let failures = await celery.publisher.failures(of: copies, timeout: Self.timeout)
             for failure in failures { renewed[indices[failure.index]] = nil }
-            if let error = failures.first?.error { warn(failures.count, error) }
+            if let error = failures.first?.error { logFailure(count: failures.count, error: error) }
         } catch {
-            warn(nearLimit.count, error)
+            logFailure(count: nearLimit.count, error: error)
             return []
         }
 
+        let limit = Self.maxDeliveries
         logger.debug(
-            "moved \(renewed.count.counted("message")) to the end of the queue after \(Self.maxDeliveries) or more redeliveries"
+            "moved \(renewed.count.counted("message")) to the end of the queue after \(limit) or more redeliveries"
         )
         for delivery in renewed.values { outbox.append(delivery, .acknowledge) }
         outbox.flush()
         return Set(renewed.keys)
     }
 
-    private func warn(_ count: Int, _ error: any Error) {
+    private func logFailure(count: Int, error: any Error) {
         logger.warning("cannot republish \(count.counted("message")) after many redeliveries: \(error)")
     }
 }
@@ -90,23 +90,26 @@ extension ConsumerLoop {
     }
 
     /// Starts the messages of a batch that were not republished, or requeues them during a shutdown.
-    func start(_ renewed: RepublishedBatch) {
+    func start(_ republished: RepublishedBatch) {
         let lanes = parts.pool.lanes.all
         // The broker redelivers the messages of a closed connection.
-        let closedQueues = renewed.epochs.indices.filter {
-            lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0]
-        }
-        guard isDraining else {
-            let skipped = releases.skipped.union(closedQueues)
-            parts.intake.receive(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed)
-            return giveBackOfFullLanes(lanes)
+        let closedQueues = republished.epochs.indices.filter { index in
+            lanes[index].epoch.load(ordering: .relaxed) != republished.epochs[index]
         }
 
-        for (index, delivery) in renewed.batch.deliveries.enumerated() where !renewed.renewed.contains(index) {
-            guard let queueIndex = Lane.index(ofChannel: delivery.channel), !closedQueues.contains(queueIndex) else {
-                continue
-            }
-            giveBack(delivery.deliveryTag, channel: delivery.channel)
+        if isDraining {
+            requeueRest(of: republished, except: closedQueues)
+        } else {
+            let skipped = releases.skipped.union(closedQueues)
+            parts.intake.receive(republished.batch, lanes: lanes, without: skipped, except: republished.renewed)
+            giveBackOfFullLanes(lanes)
+        }
+    }
+
+    private func requeueRest(of republished: RepublishedBatch, except closedQueues: [Int]) {
+        for (index, delivery) in republished.batch.deliveries.enumerated() where !republished.renewed.contains(index) {
+            guard let queueIndex = Lane.index(ofChannel: delivery.channel) else { continue }
+            if !closedQueues.contains(queueIndex) { giveBack(delivery.deliveryTag, channel: delivery.channel) }
         }
     }
 }

@@ -15,6 +15,26 @@ final class ChildThreads: TaskExecutor {
         var jobCount = 0
         /// Whether the watchdog thread is awake.
         var isWatched = false
+
+        /// Decides what the watchdog does, and records that it goes to sleep or replaces the reader.
+        mutating func nextWatchdogStep(lastJobCount: Int) -> WatchdogStep {
+            guard jobCount == lastJobCount else { return .keepWatching }
+            guard isRunning else {
+                isWatched = false
+                return .sleepUntilNextJob
+            }
+            isRunning = false
+            reader += 1
+            return .startReader(number: reader)
+        }
+    }
+
+    private enum WatchdogStep {
+        /// A body has started since the last check, so the reader is not blocked.
+        case keepWatching
+        case sleepUntilNextJob
+        /// One body has run since the last check, so a new thread takes over the reading.
+        case startReader(number: Int)
     }
 
     /// The closures that were passed to `start`.
@@ -26,6 +46,8 @@ final class ChildThreads: TaskExecutor {
 
     /// The watchdog's interval in seconds. A body blocks the reading for at most two intervals.
     private static let interval = 0.01
+    /// A reader decodes the messages, and deeply nested ones need a large stack.
+    private static let readerStackBytes = 64 << 20
 
     private let state = Mutex(State())
     /// Wakes the watchdog.
@@ -47,7 +69,7 @@ final class ChildThreads: TaskExecutor {
         end: @escaping @Sendable () -> Never
     ) {
         let calls = Calls(next: next, obey: obey, end: end)
-        startThread(0, calls)
+        startReader(0, calls: calls)
         let watcher = Thread { [self] in
             ThreadName.set("chard-watch")
             watch(calls)
@@ -55,7 +77,7 @@ final class ChildThreads: TaskExecutor {
         watcher.start()
     }
 
-    private func startThread(_ number: Int, _ calls: Calls) {
+    private func startReader(_ number: Int, calls: Calls) {
         let thread = Thread { [self] in
             ThreadName.set("chard-child")
             while state.withLock({ $0.reader == number }) {
@@ -63,8 +85,7 @@ final class ChildThreads: TaskExecutor {
                 calls.obey(frame)
             }
         }
-        // Messages are decoded on this thread, and deeply nested ones need a large stack.
-        thread.stackSize = 64 << 20
+        thread.stackSize = Self.readerStackBytes
         thread.start()
     }
 
@@ -72,21 +93,17 @@ final class ChildThreads: TaskExecutor {
     private func watch(_ calls: Calls) {
         var lastJobCount = 0
         while true {
-            let (isIdle, successor) = state.withLock { state -> (Bool, Int?) in
+            let step = state.withLock { state in
                 defer { lastJobCount = state.jobCount }
-                guard state.jobCount == lastJobCount else { return (false, nil) }
-                guard state.isRunning else {
-                    state.isWatched = false
-                    return (true, nil)
-                }
-                state.isRunning = false
-                state.reader += 1
-                return (false, state.reader)
+                return state.nextWatchdogStep(lastJobCount: lastJobCount)
             }
-            if let successor { startThread(successor, calls) }
-            if isIdle {
+            switch step {
+            case .keepWatching:
+                Thread.sleep(forTimeInterval: Self.interval)
+            case .sleepUntilNextJob:
                 wakeUp.wait()
-            } else {
+            case .startReader(let number):
+                startReader(number, calls: calls)
                 Thread.sleep(forTimeInterval: Self.interval)
             }
         }

@@ -6,8 +6,36 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Involves the Python app in the worker's startup, shutdown, health checks and remote control.
+/// Involves the Python app in the worker's startup, shutdown and health checks.
 extension WorkerCore {
+    private enum PythonTiming {
+        /// The wait for mingle is limited, because the broker may deny mingle's queue.
+        static let mingleTimeout = Duration.seconds(5)
+        /// When a slow startup reports readiness anyway. The app may take any time, but systemd waits only 90 s.
+        static let readinessDelay = Duration.seconds(10)
+        /// When a slow startup is logged.
+        static let slowStartup = Duration.seconds(60)
+        static let startupPollInterval = Duration.milliseconds(5)
+        static let pingInterval = Duration.seconds(15)
+        /// How long a task may take to respond to the signal of a cold shutdown.
+        static let signalResponseTimeout = Duration.seconds(3)
+        static let signalPollInterval = Duration.milliseconds(20)
+        /// How long the runs of signalled tasks may take to end once their children are idle.
+        static let signalledRunTimeout = Duration.seconds(2)
+        /// How long the runs of killed tasks may take to end.
+        static let killedRunTimeout = Duration.seconds(5)
+    }
+
+    /// The state of the broker connection that the app was last told of, or assumes.
+    private enum ReportedConnection: Equatable {
+        case connected(number: Int)
+        case disconnected
+        /// The app assumes the connection of its startup, but that has already been lost.
+        case outdated
+    }
+
+    // MARK: Startup
+
     /// Starts the app's bootsteps and children. Returns when the children can take tasks or a shutdown has begun.
     func startPython() async {
         guard let pool = python?.pool else { return }
@@ -31,23 +59,11 @@ extension WorkerCore {
     /// has begun.
     func finishPythonStartup() async -> Bool {
         guard let pool = python?.pool else { return true }
-        if configuration.worker.mingle, configuration.worker.remoteControl {
-            // The wait is limited, because the broker may deny mingle's queue.
-            let deadline = ContinuousClock.now + .seconds(5)
-            _ = await waitDuringStartup {
-                control.hasMingled.load(ordering: .relaxed) || ContinuousClock.now > deadline
-            }
-        }
+        await waitForMingle()
         guard !shutdown.hasBegun else { return false }
 
         pool.connected()
-        let reminder = Task { [logger] in
-            // The app may take any time, but systemd would kill the worker after 90 s.
-            try await Task.sleep(for: .seconds(10))
-            ServiceManager.notifyReady()
-            try await Task.sleep(for: .seconds(50))
-            logger.warning("taking no tasks yet: the app's bootsteps and worker_ready receivers have run for 60 s")
-        }
+        let reminder = Task { [logger] in try await Self.reportSlowStartup(to: logger) }
         defer { reminder.cancel() }
         guard await waitDuringStartup(until: { pool.isReady }) else { return false }
 
@@ -57,39 +73,69 @@ extension WorkerCore {
         return await waitDuringStartup { isConsuming.hasBegun }
     }
 
+    private func waitForMingle() async {
+        guard configuration.worker.mingle, configuration.worker.remoteControl else { return }
+        let deadline = ContinuousClock.now + PythonTiming.mingleTimeout
+        _ = await waitDuringStartup { control.hasMingled.load(ordering: .relaxed) || ContinuousClock.now > deadline }
+    }
+
+    /// Notifies the service manager and then warns, unless it is cancelled because the app has become ready.
+    private static func reportSlowStartup(to logger: Logger) async throws {
+        try await Task.sleep(for: PythonTiming.readinessDelay)
+        ServiceManager.notifyReady()
+        try await Task.sleep(for: PythonTiming.slowStartup - PythonTiming.readinessDelay)
+        logger.warning("taking no tasks yet: the app's bootsteps and worker_ready receivers have run for 60 s")
+    }
+
     var versionNote: String { appVersion.map { "; app version \($0)" } ?? "" }
 
     /// Polls `isDone`. Returns false if a shutdown begins first.
     func waitDuringStartup(until isDone: () -> Bool) async -> Bool {
         while !shutdown.hasBegun, !isDone() {
-            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return false }
+            guard (try? await Task.sleep(for: PythonTiming.startupPollInterval)) != nil else { return false }
         }
         return !shutdown.hasBegun
     }
 
+    // MARK: Running
+
     /// Reports lost connections to the app, and checks that its main process responds, until the worker stops.
     func keepPythonInformed() async {
         guard let python else { return }
-        // In the other pools, a task or a debugger may hold up the whole process.
-        let pings = Task {
-            while python.pool.kind.forks, (try? await Task.sleep(for: .seconds(15))) != nil, !shutdown.hasBegun {
-                await python.notify("ping")
-            }
-        }
+        let pings = Task { await pingUntilShutdown(python) }
         defer { pings.cancel() }
 
-        // Connection numbers start at 1, so 0 means disconnected. The initial -1 matches no number.
-        var lastNumber = broker.connectionNumber ?? -1
-        while await broker.connectionChanges.wait(until: { broker.connectionNumber ?? 0 != lastNumber }),
-            !shutdown.hasBegun
-        {
-            let number = broker.connectionNumber ?? 0
-            guard number != lastNumber else { continue }
-            if lastNumber != 0 { python.pool.disconnected() }
-            if number != 0 { python.pool.connected() }
-            lastNumber = number
+        var reported = currentConnection
+        if reported == .disconnected { reported = .outdated }
+        while await broker.connectionChanges.wait(until: { currentConnection != reported }), !shutdown.hasBegun {
+            let current = currentConnection
+            guard current != reported else { continue }
+            if reported != .disconnected { python.pool.disconnected() }
+            if current != .disconnected { python.pool.connected() }
+            reported = current
         }
     }
+
+    private var currentConnection: ReportedConnection {
+        guard let number = broker.connectionNumber else { return .disconnected }
+        return .connected(number: number)
+    }
+
+    /// Pings the main process of a prefork pool. In the other pools, a task or a debugger may hold up that process.
+    private func pingUntilShutdown(_ python: PythonHelper) async {
+        while python.pool.kind.forks {
+            guard (try? await Task.sleep(for: PythonTiming.pingInterval)) != nil, !shutdown.hasBegun else { return }
+            await python.notify("ping")
+        }
+    }
+
+    var pythonVerdict: ProcessHealth.Verdict? {
+        guard let pool = python?.pool else { return nil }
+        guard let problem = pool.problem else { return .fine }
+        return pool.isProblemMinor ? .impaired(problem) : .failing(problem)
+    }
+
+    // MARK: Shutdown
 
     func drainPython() {
         python?.pool.drain()
@@ -106,7 +152,7 @@ extension WorkerCore {
     }
 
     /// Waits while the prefork pool's tasks handle the signal of a cold shutdown, as Celery does. Tasks that do not
-    /// respond are ended after three seconds.
+    /// respond in time are ended.
     func waitForSignalledPythonTasks(until deadline: ContinuousClock.Instant) async {
         guard let pool = python?.pool, pool.busyChildCount > 0, .now < deadline else { return }
         logger.warning(
@@ -116,90 +162,21 @@ extension WorkerCore {
             """
         )
 
-        let responseDeadline = ContinuousClock.now + .seconds(3)
-        while pool.busyChildCount > 0, .now < deadline, (try? await Task.sleep(for: .milliseconds(20))) != nil {
+        let responseDeadline = ContinuousClock.now + PythonTiming.signalResponseTimeout
+        while pool.busyChildCount > 0, .now < deadline {
+            guard (try? await Task.sleep(for: PythonTiming.signalPollInterval)) != nil else { break }
             for run in runs.running.all where .now > responseDeadline && pool.isUnresponsive(run) {
                 settlement.end(run, .shutdown, as: .interrupted)
             }
         }
-        await changes.wait(atMost: .seconds(2)) { runs.running.count == 0 }
+        await changes.wait(atMost: PythonTiming.signalledRunTimeout) { runs.running.count == 0 }
     }
 
     /// Kills the tasks that ignore a cold shutdown, while the main process can still store their state.
     func killPythonTasks() async {
         for run in runs.running.all where run.known.rules.isPython { settlement.end(run, .shutdown, as: .interrupted) }
-        await changes.wait(atMost: .seconds(5)) { !runs.running.all.contains(where: \.known.rules.isPython) }
-    }
-
-    var pythonVerdict: ProcessHealth.Verdict? {
-        guard let pool = python?.pool else { return nil }
-        guard let problem = pool.problem else { return .fine }
-        return pool.isProblemMinor ? .impaired(problem) : .failing(problem)
-    }
-
-    // MARK: Remote control
-
-    /// Stores REVOKED in the app's backend for tasks that have not started, if Chard cannot write to it.
-    func markRevokedInPython(_ ids: [String]) {
-        guard let python, !python.sharesBackend else { return }
-        let running = Set(runs.running.all.map(\.message.id))
-        let waiting = ids.filter { !running.contains($0) }.map(CeleryValue.string)
-        Task {
-            let batchSize = 100
-            for start in stride(from: 0, to: waiting.count, by: batchSize) {
-                await python.notify("mark_revoked", ["ids": .array(Array(waiting[start...].prefix(batchSize)))])
-            }
+        await changes.wait(atMost: PythonTiming.killedRunTimeout) {
+            !runs.running.all.contains(where: \.known.rules.isPython)
         }
-    }
-
-    /// Whether a control request is one of the app's own commands.
-    func needsPython(_ request: ControlRequest) -> Bool {
-        guard let manifest = python?.pool.app.manifest else { return false }
-        return manifest.commands.contains(request.method) && celery.controlCommands[request.method] == nil
-    }
-
-    /// Runs a control request with Python's help, and replies in the app's serializer.
-    func control(throughPython command: RawMessage, isSigned: Bool) {
-        guard let python else { return }
-        let message = PythonMessage(command, DeliveryInfo(exchange: "", routingKey: "", redelivered: false))
-        Task { [self] in
-            do {
-                let request = try await Self.decodeRequest(message, with: python)
-                guard try request.isMeant(for: nodename) else { return }
-                let denial = denial(of: request)
-                if denial == nil, needsPython(request) {
-                    return await python.notify("run_command", ["signed": .bool(isSigned)], about: message)
-                }
-
-                let reply = if let denial { denial } else { await runOwnCommand(request) }
-                guard let reply, request.replyTo != nil else { return }
-                await python.notify("reply", ["answer": reply, "signed": .bool(isSigned)], about: message)
-            } catch {
-                logger.error("Control command error: \(error)")
-            }
-        }
-    }
-
-    /// Has Python convert a request from the app's serializer to JSON, and decodes that.
-    private static func decodeRequest(
-        _ message: PythonMessage,
-        with python: PythonHelper
-    ) async throws -> ControlRequest {
-        let properties = ControlRequest("").properties(expires: 0)
-        let body = JSONWriter.bytes(try await python.value("decode_command", about: message))
-        return try ControlRequest(
-            properties: properties.indices,
-            body: properties.count..<properties.count + body.count,
-            in: properties + body,
-            accept: .json
-        )
-    }
-
-    /// Runs a command that the Swift worker implements, and returns its reply.
-    private func runOwnCommand(_ request: ControlRequest) async -> CeleryValue? {
-        if let command = ControlCommands.waiting(for: request, on: self) {
-            return await command.answer(to: request, on: self)
-        }
-        return ControlCommands.run(request, on: self)
     }
 }

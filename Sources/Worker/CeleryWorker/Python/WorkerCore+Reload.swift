@@ -7,6 +7,28 @@ import Synchronization
 
 /// Reloads the Python app. Its counterpart in Python is `_main/reloading.py`.
 extension WorkerCore {
+    /// The main process's reply to `inspect_for_reload`.
+    private struct ReloadInspection {
+        /// Why the Python processes cannot be replaced on their own, or nil if they can.
+        let obstacle: String?
+        /// Whether the app can be imported a second time in spite of the obstacle.
+        let allowsSecondImport: Bool
+        let hasLastingThreads: Bool
+
+        /// - Parameter reply: Nil if the main process has exited or the worker is stopping.
+        init(_ reply: CeleryValue?) {
+            obstacle = reply?["obstacle"]?.stringValue
+            allowsSecondImport = reply?["allows_second_import"]?.boolValue ?? false
+            hasLastingThreads = reply?["has_lasting_threads"]?.boolValue ?? false
+        }
+    }
+
+    private enum ReloadOutcome {
+        /// The worker needs no restart: it has reloaded the app, keeps the old code after an error, or is stopping.
+        case finished
+        case needsRestart(reason: String)
+    }
+
     /// With `--reload`, calls `reload` after each change of the app's files, until the worker stops.
     func watchSources(_ reload: () -> Void) async {
         guard let pool = python?.pool, let sources = pool.app.sources else { return }
@@ -22,47 +44,64 @@ extension WorkerCore {
     /// only the Python processes.
     func reloadPython() async -> Bool {
         guard let python, let settings = configuration.python else { return true }
-        let pool = python.pool
-        // No reply means that the main process has exited or the worker is stopping.
-        let inspection = try? await python.value("inspect_for_reload")
+        let inspection = ReloadInspection(try? await python.value("inspect_for_reload"))
         guard !shutdown.hasBegun else { return false }
 
-        func restart(_ reason: String) -> Bool {
-            logger.notice("restarting when the running tasks have finished: \(reason)")
-            restartsBesideThreads.store(inspection?["has_lasting_threads"]?.boolValue == true, ordering: .relaxed)
-            return true
-        }
+        let outcome = await reloadInPlace(
+            python.pool,
+            inspection: inspection,
+            haveSettingsChanged: { settings.haveFilesChanged(configuration.file) }
+        )
+        guard case .needsRestart(let reason) = outcome else { return false }
 
+        logger.notice("restarting when the running tasks have finished: \(reason)")
+        restartsBesideThreads.store(inspection.hasLastingThreads, ordering: .relaxed)
+        return true
+    }
+
+    /// Replaces only the Python processes, if the settings and the app allow that. An error in the app is logged.
+    private func reloadInPlace(
+        _ pool: PythonPool,
+        inspection: ReloadInspection,
+        haveSettingsChanged: () -> Bool
+    ) async -> ReloadOutcome {
         guard configuration.worker.overlapsReloads || pool.app.sources != nil else {
-            return restart("worker.overlap_reloads is off")
+            return .needsRestart(reason: "worker.overlap_reloads is off")
         }
-        let obstacle = inspection?["obstacle"]?.stringValue
-        if let obstacle, inspection?["allows_second_import"]?.boolValue != true { return restart(obstacle) }
+        if let obstacle = inspection.obstacle, !inspection.allowsSecondImport { return .needsRestart(reason: obstacle) }
 
         do {
             logger.notice("reloading the app")
             let loader = try await PythonLoader.start(pool.app.program, .reload)
             pool.app.sources?.add(loader.sources)
-            let isUnchanged = loader.manifest == pool.app.manifest && !settings.haveFilesChanged(configuration.file)
-            guard pool.kind.forks, isUnchanged, obstacle == nil else {
+
+            let isUnchanged = loader.manifest == pool.app.manifest && !haveSettingsChanged()
+            if let reason = inspection.obstacle ?? Self.restartReason(for: pool, isUnchanged: isUnchanged) {
                 loader.server.kill()
+                // Invalid settings throw here, so that they cause no restart.
                 try AppSettings.read(loader.manifest)
-                let otherReason = isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed"
-                return restart(obstacle ?? otherReason)
+                return .needsRestart(reason: reason)
             }
 
             await pool.adopt(loader)
-            guard await waitDuringStartup(until: { pool.isReady }) else { return false }
-            logger.notice("reloaded the app; running tasks finish with the old code\(versionNote)")
-            return false
+            if await waitDuringStartup(until: { pool.isReady }) {
+                logger.notice("reloaded the app; running tasks finish with the old code\(versionNote)")
+            }
+            return .finished
         } catch let needed as PythonLoader.RestartNeeded {
-            return restart(needed.reason)
+            return .needsRestart(reason: needed.reason)
         } catch is CancellationError {
-            return false
+            return .finished
         } catch {
             let action = pool.app.sources == nil ? "send HUP again" : "save the file"
             logger.error("\(error)\nThe worker keeps running the old code. Fix the error and \(action).")
-            return false
+            return .finished
         }
+    }
+
+    /// Why the pool cannot take over a new import of the app, or nil if it can.
+    private static func restartReason(for pool: PythonPool, isUnchanged: Bool) -> String? {
+        guard isUnchanged else { return "tasks or settings have changed" }
+        return pool.kind.forks ? nil : "only the prefork pool has children"
     }
 }
