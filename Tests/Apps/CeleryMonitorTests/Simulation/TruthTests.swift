@@ -21,16 +21,18 @@ struct TruthTests {
     private final class Process {
         let monitor: Monitor
         let feed: EventFeed
-        var census: TaskCensus
+        var poller: WorkerPoller
+        var queues: QueueReconciler
         /// Replies that wait for the events before them.
-        var replies: (list: [TaskCensus.Reply], due: Double)?
+        var replies: (list: [WorkerListing], due: Double)?
         /// The tasks that it showed as running, with their names, when their worker was killed.
         var witnessed: Set<String> = []
 
-        init(_ path: String, _ clock: VirtualClock, ask: @escaping TaskCensus.Ask) async throws {
+        init(_ path: String, _ clock: VirtualClock, send: @escaping WorkerPoller.Send) async throws {
             monitor = try Monitor.inMemory(clock: clock, historyPath: path)
             feed = EventFeed(monitor)
-            census = TaskCensus(monitor, ask: ask)
+            poller = WorkerPoller(monitor, send: send)
+            queues = QueueReconciler(monitor)
             monitor.catalog.record(["gate.enrol [acks_late=False]"], from: "w0")
             monitor.fleet.restore(try await monitor.history.knownWorkers())
             _ = await feed.take(EventInbox.Batch(notes: [.connected(monitor.now)]))
@@ -41,9 +43,9 @@ struct TruthTests {
             try await monitor.history.remember(monitor.fleet.touched())
             if let (list, due) = replies {
                 guard monitor.now >= due else { return }
-                try await census.record(list)
+                try await monitor.reconcileTasks(with: list)
             }
-            replies = try await census.askWorkers().map { ($0, monitor.now + 2) }
+            replies = try await poller.pollDueWorkers().map { ($0, monitor.now + 2) }
             var broker = BrokerPicture()
             broker.time = monitor.now
             broker.queues = [
@@ -52,7 +54,7 @@ struct TruthTests {
                     $0.unacknowledged = truth.unacknowledged
                 }
             ]
-            try await census.checkQueues(broker)
+            try await queues.reconcile(with: broker)
         }
     }
 
@@ -91,7 +93,7 @@ struct TruthTests {
                 guard second >= downUntil else { continue }
                 if process == nil {
                     process = try await Process(folder + "/history", clock) { command, names in
-                        shared.truth.withLock { $0.replies(to: command, from: names) }
+                        shared.truth.withLock { $0.replies(to: command.rawValue, from: names) }
                     }
                 }
                 guard let process else { continue }

@@ -54,15 +54,27 @@ struct QueueStates: Sendable {
             silent: monitor.silentWorkers
         )
 
-        let crowded = monitor.inspector.known.values.filter { $0.stats.map(TaskCensus.holdsTooMany) == true }
-        unlisted = Set(crowded.flatMap { $0.queueNames ?? [] })
+        unlisted = Self.queuesOfCrowdedWorkers(in: monitor.inspector.known)
+        unseenDelayed = Self.unseenDelayed(in: monitor.broker.picture, activity: self.activity)
+    }
 
-        let allCounts = Array(self.activity.counts.values) + self.activity.withoutQueue.values
-        let delayedInHistory = allCounts.reduce(0) { sum, counts in
+    private static func queuesOfCrowdedWorkers(in reports: [String: WorkerReport]) -> Set<String> {
+        var queues: Set<String> = []
+        for report in reports.values {
+            guard let stats = report.stats, WaitingListLimit.isExceeded(stats: stats) else { continue }
+            queues.formUnion(report.queueNames ?? [])
+        }
+        return queues
+    }
+
+    /// The messages in the shared delay queues, less the delayed tasks in the history. This can be negative.
+    private static func unseenDelayed(in broker: BrokerPicture, activity: QueueActivity) -> Int {
+        let allCounts = Array(activity.counts.values) + activity.withoutQueue.values
+        let inHistory = allCounts.reduce(0) { sum, counts in
             sum + (counts[.scheduled] ?? 0) + (counts[.retrying] ?? 0)
         }
-        let sharedDelayQueues = monitor.broker.picture.queues.filter { $0.delayed == nil }
-        unseenDelayed = sharedDelayQueues.reduce(-delayedInHistory) { $0 + $1.waitingForTime }
+        let sharedDelayQueues = broker.queues.filter { $0.delayed == nil }
+        return sharedDelayQueues.reduce(-inHistory) { $0 + $1.waitingForTime }
     }
 
     /// Why some counts of these queues are incomplete. Nil if none is.
@@ -82,7 +94,7 @@ struct QueueStates: Sendable {
     }
 
     private func hasUnattributed(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
-        unattributedAnywhere.contains(phase) || unattributed[queue.name]?.contains(phase) == true
+        unattributedAnywhere.contains(phase) || unattributed[queue.name, default: []].contains(phase)
     }
 
     /// Whether the queue may have tasks in this phase that no event has reported.
@@ -118,7 +130,7 @@ struct QueueStates: Sendable {
             let emptyClass = isComplete ? "zero" : ""
             return Count(
                 countTitle: phase.label,
-                countText: text(count, phase, isComplete: isComplete),
+                countText: text(count, phase: phase, isComplete: isComplete),
                 countPath: Self.path(phase, queue: queue.name),
                 countClass: count > 0 ? Self.kind(phase) : emptyClass
             )
@@ -130,15 +142,14 @@ struct QueueStates: Sendable {
     /// - Parameter name: The queue that the figures link to, or nil for all queues.
     func figures(of queues: [QueuePicture], name: String? = nil) -> [Figure] {
         Self.phases.map { phase in
-            let withoutQueue = name == nil ? activity.withoutQueue.values.reduce(0) { $0 + ($1[phase] ?? 0) } : 0
-            let unseen = name == nil && phase == .scheduled ? max(0, unseenDelayed) : 0
-            let count = queues.reduce(withoutQueue + unseen) { $0 &+ self.count(phase, in: $1) }
+            let outside = name == nil ? countOutsideQueues(phase) : 0
+            let count = queues.reduce(outside) { $0 &+ self.count(phase, in: $1) }
             let isComplete = !queues.contains { queue in
                 hasUnreported(phase, in: queue) || (name != nil && hasUnattributed(phase, in: queue))
             }
             return Figure(
                 phase.label,
-                text(count, phase, isComplete: isComplete),
+                text(count, phase: phase, isComplete: isComplete),
                 under: phase.isFinal ? span(phase) : "",
                 kind: count > 0 ? Self.kind(phase) : "",
                 path: Self.path(phase, queue: name)
@@ -146,9 +157,16 @@ struct QueueStates: Sendable {
         }
     }
 
-    private func text(_ count: Int, _ phase: TaskPhase, isComplete: Bool) -> String {
+    /// The tasks whose queue is unknown, which count only in the totals of all queues.
+    private func countOutsideQueues(_ phase: TaskPhase) -> Int {
+        let withoutQueue = activity.withoutQueue.values.reduce(0) { $0 + ($1[phase] ?? 0) }
+        return phase == .scheduled ? withoutQueue + max(0, unseenDelayed) : withoutQueue
+    }
+
+    private func text(_ count: Int, phase: TaskPhase, isComplete: Bool) -> String {
         guard isComplete else { return count == 0 ? "–" : Format.count(count) + "+" }
-        return Format.count(count) + (activity.isPartial && phase == .scheduled && count > 0 ? "+" : "")
+        let isLowerBound = activity.isPartial && phase == .scheduled && count > 0
+        return Format.count(count) + (isLowerBound ? "+" : "")
     }
 
     /// The period over which the tasks of a final phase were counted.
