@@ -7,6 +7,13 @@ struct ChildMemory: Sendable {
         /// Smaller growth is allocator noise.
         private static let minGrowth = 32 << 10
         private static let minTotal = 24 << 20
+        /// A leak has at least this many runs that grew, and they make up at least this percentage of all.
+        private static let minGrownRuns = 6
+        private static let minGrownPercent = 80
+        /// The streak ends when less than `minRecentPercent` of the last `recentRuns` runs grew.
+        private static let recentRuns = 20
+        private static let minRecentPercent = 70
+        private static let recentMask: UInt32 = (1 << recentRuns) - 1
 
         private(set) var runs = 0
         /// The number of runs that left their child larger.
@@ -18,12 +25,15 @@ struct ChildMemory: Sendable {
         private(set) var last = 0.0
         /// The largest growth in one run.
         private var largest = 0
-        /// One bit for each of the last 20 runs, set if it grew.
+        /// One bit for each of the recent runs, set if it grew.
         private var recent: UInt32 = 0
 
-        /// Whether at least six runs and 80% of all grew, by enough in total. The largest is left out, because one jump
-        /// is a cache or an import.
-        var isLeak: Bool { grew >= 6 && grew * 5 >= runs * 4 && bytes - largest >= Self.minTotal }
+        /// Whether enough runs grew, by enough in total. The largest is left out, because one jump is a cache or an
+        /// import.
+        var isLeak: Bool {
+            let hasGrownSteadily = grew >= Self.minGrownRuns && grew * 100 >= runs * Self.minGrownPercent
+            return hasGrownSteadily && bytes - largest >= Self.minTotal
+        }
 
         fileprivate mutating func add(_ growth: Int, at time: Double) {
             let hasGrown = growth >= Self.minGrowth
@@ -34,9 +44,9 @@ struct ChildMemory: Sendable {
             bytes = ChildMemory.sum(bytes, growth)
             largest = max(largest, growth)
 
-            // The streak ends when fewer than 70% of the last 20 runs grew.
-            recent = (recent << 1 | (hasGrown ? 1 : 0)) & 0xF_FFFF
-            if recent.nonzeroBitCount * 10 < min(runs, 20) * 7 { self = Streak() }
+            recent = (recent << 1 | (hasGrown ? 1 : 0)) & Self.recentMask
+            let hasEnded = recent.nonzeroBitCount * 100 < min(runs, Self.recentRuns) * Self.minRecentPercent
+            if hasEnded { self = Streak() }
         }
     }
 
@@ -85,6 +95,13 @@ struct ChildMemory: Sendable {
     static let killLifetime = 300.0
     /// The seconds after its last run for which a leak is reported.
     static let leakLifetime = 900.0
+    /// The seconds after its last run for which a child is remembered.
+    private static let childLifetime = 86_400.0
+    /// The seconds for which a worker's highest peak is remembered.
+    private static let peakLifetime = 60.0
+    /// A run with a peak is blamed for a kill if it ends within this many seconds before or after it.
+    private static let maxSecondsBeforeKill = 10.0
+    private static let maxSecondsAfterKill = 30.0
     /// A task that used fewer bytes is not blamed for a kill.
     private static let minBlamed = 32 << 20
     private static let maxChildren = 5000
@@ -103,11 +120,25 @@ struct ChildMemory: Sendable {
         guard let usage = attempt.usage, let pid = usage.child, let memory = usage.memory,
             let growth = usage.memoryGrowth
         else { return }
-        notePeak(max(usage.memoryPeak ?? 0, memory) - (memory - growth), of: attempt)
+
+        let memoryAtStart = memory - growth
+        notePeak(max(usage.memoryPeak ?? 0, memory) - memoryAtStart, of: attempt)
 
         let id = ChildID(worker: attempt.worker, pid: pid)
+        let memoryAfterPreviousRun = recordRun(attempt, in: id, memory: memory, growth: growth)
+        // A task's first run in a child imports modules and fills caches.
+        guard let memoryAfterPreviousRun else { return }
+        // Garbage that another task's run has collected since is no leak.
+        extendStreaks(of: attempt, by: min(growth, memory - memoryAfterPreviousRun))
+    }
+
+    /// Records the size of a child after a run.
+    ///
+    /// - Returns: The child's size after its previous run of the same task, or nil if none is known.
+    private mutating func recordRun(_ attempt: Attempt, in id: ChildID, memory: Int, growth: Int) -> Int? {
         // Children that `max_tasks_per_child` replaces would otherwise keep the living ones out.
         if children.count >= Self.maxChildren, children[id] == nil { children = [:] }
+
         var child = children.removeValue(forKey: id) ?? Child()
         let before = child.tasks[attempt.name]
         if before != nil || child.tasks.count < Self.maxNames {
@@ -116,20 +147,20 @@ struct ChildMemory: Sendable {
         child.memory = memory
         child.time = attempt.time
         children[id] = child
+        return before?.memory
+    }
 
-        // A task's first run in a child imports modules and fills caches.
-        guard let before else { return }
-        // Garbage that another task's run has collected since is no leak.
-        let kept = min(growth, memory - before.memory)
+    /// Adds a run to the streaks of its task on all workers and on its own. Only growth begins a streak.
+    private mutating func extendStreaks(of attempt: Attempt, by growth: Int) {
         for scope in [Scope(name: attempt.name), Scope(name: attempt.name, worker: attempt.worker)] {
-            guard streaks[scope] != nil || (kept > 0 && streaks.count < Self.maxStreaks) else { continue }
-            streaks[scope, default: Streak()].add(kept, at: attempt.time)
+            guard streaks[scope] != nil || (growth > 0 && streaks.count < Self.maxStreaks) else { continue }
+            streaks[scope, default: Streak()].add(growth, at: attempt.time)
         }
     }
 
     mutating func expire(now: Double) {
-        children = children.filter { now - $0.value.time < 86_400 }
-        peaks = peaks.filter { now - $0.value.time < 60 }
+        children = children.filter { now - $0.value.time < Self.childLifetime }
+        peaks = peaks.filter { now - $0.value.time < Self.peakLifetime }
         streaks = streaks.filter { now - $0.value.last < Self.leakLifetime }
         kills.removeAll { now - $0.victim.time > Self.killLifetime }
     }
@@ -144,7 +175,7 @@ struct ChildMemory: Sendable {
         // The run that took the memory may end after its victim.
         for index in kills.indices where kills[index].victim.worker == attempt.worker {
             let kill = kills[index]
-            if attempt.time - kill.victim.time < 30, Self.isToBlame(culprit, for: kill) {
+            if attempt.time - kill.victim.time < Self.maxSecondsAfterKill, Self.isToBlame(culprit, for: kill) {
                 kills[index].culprit = culprit
             }
         }
@@ -162,7 +193,9 @@ struct ChildMemory: Sendable {
         if let (name, task) = child?.tasks.max(by: { $0.value.growth < $1.value.growth }) {
             candidates.append(Culprit(name: name, reason: .leak, bytes: task.growth))
         }
-        if let peak = peaks[victim.worker], victim.time - peak.time < 10 { candidates.append(peak.culprit) }
+        if let peak = peaks[victim.worker], victim.time - peak.time < Self.maxSecondsBeforeKill {
+            candidates.append(peak.culprit)
+        }
 
         for candidate in candidates where Self.isToBlame(candidate, for: kill) { kill.culprit = candidate }
         kills.append(kill)

@@ -3,24 +3,17 @@ import ChardMonitorModel
 import Foundation
 
 /// Names the versions, workers and task names whose attempts fail. It reads no clock and does no I/O.
+///
+/// `FailureOutliers` finds the versions and workers that stand out. Their attempts do not count against their task
+/// names, so `FailingNameRules` gets only the others.
 struct FailureRules {
     private typealias Key = RecentAttempts.Key
-    private typealias Tally = RecentAttempts.Tally
+    private typealias Outlier = FailureOutliers.Outlier
 
-    /// A worker or a version on which tasks fail far more often than the same task names do elsewhere.
-    private struct Outlier {
-        /// All keys of the worker or the version.
-        var keys: [Key]
-        /// The task names that fail there, the one with the most failures first.
-        var names: [String]
-        var tally: Tally
-        /// The share of failed attempts elsewhere, for the same mix of names.
-        var expected: Double
-        /// The seconds over which `tally` was counted.
-        var period: Double
-
-        /// The keys of the task names that fail.
-        var failingKeys: [Key] { keys.filter { names.contains($0.name) } }
+    /// The findings about versions and workers, and the attempts that those account for.
+    private struct Blame {
+        var findings: [Finding] = []
+        var explained: Set<Key> = []
     }
 
     let counts: RecentAttempts
@@ -31,199 +24,59 @@ struct FailureRules {
 
     /// The limit for findings about task names, and separately for those about workers and versions.
     private static let maxFindings = 20
+    /// It takes this many attempts on other workers to clear a version.
+    private static let minAttemptsElsewhere = 5
 
-    /// The attempts of a version or worker that stands out do not count against their task names.
     var findings: [Finding] {
-        let onlineVersions = Dictionary(workers.filter(\.isAlive).map { ($0.name, $0.appVersion) }) { first, _ in first
-        }
-        let all = Array(counts.cells.keys)
-        let current = all.filter { onlineVersions[$0.worker] == .some($0.version) }
-        var workerOutliers = outliers(among: current, by: { $0.worker }, comparesWithPast: false)
-        var findings = [Finding]()
-        var explained = Set<Key>()
+        let keys = Array(counts.cells.keys)
+        let blame = blameVersionsAndWorkers(among: keys)
+        let unexplained = keys.filter { !blame.explained.contains($0) }
+        let ofNames = FailingNameRules(counts: counts, usual: usual, now: now).findings(among: unexplained)
+        return Self.worst(blame.findings) + Self.worst(ofNames)
+    }
 
-        for (version, outlier) in outliers(among: all, by: { $0.version }, comparesWithPast: true) {
+    /// A version that stands out takes the blame from the workers that run it, unless it works on other workers.
+    private func blameVersionsAndWorkers(among keys: [Key]) -> Blame {
+        let online = workers.filter(\.isAlive).map { ($0.name, $0.appVersion) }
+        let versionsByWorker = Dictionary(online) { first, _ in first }
+        func isOnline(_ worker: String, with version: String?) -> Bool {
+            guard let currentVersion = versionsByWorker[worker] else { return false }
+            return currentVersion == version
+        }
+
+        let outliers = FailureOutliers(counts: counts, now: now)
+        var workerOutliers = outliers.workers(among: keys.filter { isOnline($0.worker, with: $0.version) })
+        var blame = Blame()
+
+        for (version, outlier) in outliers.versions(among: keys) {
             if worksOnOtherWorkers(outlier, than: workerOutliers) { continue }
-            explained.formUnion(outlier.failingKeys)
-            let running = Set(outlier.keys.map(\.worker)).filter { onlineVersions[$0] == .some(version) }.sorted()
+            blame.explained.formUnion(outlier.failingKeys)
+
+            let running = Set(outlier.keys.map(\.worker)).filter { isOnline($0, with: version) }.sorted()
             for worker in running { workerOutliers[worker] = nil }
-            if !running.isEmpty { findings.append(finding(outlier, version: version, on: running)) }
+            if !running.isEmpty { blame.findings.append(finding(outlier, version: version, on: running)) }
         }
         for (worker, outlier) in workerOutliers {
-            explained.formUnion(outlier.failingKeys)
-            findings.append(finding(outlier, worker: worker))
+            blame.explained.formUnion(outlier.failingKeys)
+            blame.findings.append(finding(outlier, worker: worker))
         }
-        return Self.worst(findings) + Self.worst(failingNames(all.filter { !explained.contains($0) }))
+        return blame
     }
 
     /// Whether a version mostly succeeds outside the workers that stand out. The fault is then with those workers.
     private func worksOnOtherWorkers(_ version: Outlier, than workerOutliers: [String: Outlier]) -> Bool {
         let otherKeys = version.failingKeys.filter { workerOutliers[$0.worker] == nil }
-        let others = tally(of: otherKeys, since: version.tally.first)
-        return others.total >= 5 && others.share < version.tally.share / 2 && others.bad * 2 < version.tally.bad
+        let others = counts.total(of: otherKeys, since: version.tally.first)
+        guard others.total >= Self.minAttemptsElsewhere else { return false }
+        return others.share < version.tally.share / 2 && others.bad * 2 < version.tally.bad
     }
 
+    /// The findings with the most failed attempts.
     private static func worst(_ findings: [Finding]) -> [Finding] {
         Array(findings.sorted { ($1.messages, $0.text) < ($0.messages, $1.text) }.prefix(maxFindings))
     }
 
-    private func tally(of keys: [Key], since: Double) -> Tally {
-        keys.reduce(Tally()) { sum, key in sum + (counts.cells[key]?.steps.tally(since: since) ?? Tally()) }
-    }
-
-    // MARK: Task names
-
-    private func failingNames(_ keys: [Key]) -> [Finding] {
-        Dictionary(grouping: keys, by: \.name).compactMap { name, keys in
-            guard let (tally, period) = failingPeriod(of: name, keys: keys) else { return nil }
-            return finding(name: name, tally, period: period, counts.cause(keys, now: now))
-        }
-    }
-
-    /// The longest period in which a name is failing, preferring one without any success. Nil if there is none.
-    private func failingPeriod(of name: String, keys: [Key]) -> (tally: Tally, period: Double)? {
-        // Polling is a storm only for a task that hardly ever retries. Celery's own tasks poll by design.
-        let isPollingUnusual = (usual[name]?.retried ?? 1) < 0.1 && !name.hasPrefix("celery.")
-        var result: (tally: Tally, period: Double)?
-        for period in RecentAttempts.periods {
-            var tally = tally(of: keys, since: now - period)
-            if isPollingUnusual, tally.polled >= 50 { tally.retried += tally.polled }
-
-            let hasRecovered = tally.succeeded >= 10 && tally.share < 0.05
-            if hasRecovered { break }
-            guard Self.isFailing(tally, usual[name]) else { continue }
-            if result?.tally.succeeded != 0 || tally.succeeded == 0 { result = (tally, period) }
-        }
-        return result
-    }
-
-    private static func isFailing(_ tally: Tally, _ usual: NameRules.Usual?) -> Bool {
-        // A task that usually ends with `Ignore` or `replace` reports only its failures.
-        if tally.unreported > 9 * tally.bad { return false }
-        if tally.failed >= 3, tally.succeeded == 0 { return true }
-
-        let limit = min((usual?.failed ?? 1) + 0.1, usual?.isEstablished == true ? 0.5 : 0.25)
-        if tally.failed >= 10, lowerBound(tally.failed, of: tally.failed + tally.succeeded) >= limit { return true }
-
-        if let usual, usual.isEstablished, usual.retried > 0.7 { return false }
-        // Tasks that succeed at their second or third attempt are ordinary, and so is a short burst of retries.
-        let isSustained = tally.bad >= 10 && tally.last - tally.first >= 20
-        return tally.share > 0.8 && (tally.bad >= 50 || isSustained)
-    }
-
-    /// The lower end of Wilson's interval, at two standard deviations.
-    private static func lowerBound(_ count: Int, of total: Int) -> Double {
-        let k = Double(count)
-        let n = Double(total)
-        return (k + 2 - 2 * (k * (n - k) / n + 1).squareRoot()) / (n + 4)
-    }
-
-    private func finding(name: String, _ tally: Tally, period: Double, _ cause: RecentAttempts.Cause?) -> Finding {
-        let isStorm = tally.retried > tally.failed
-        let verb =
-            if isStorm {
-                "keeps retrying"
-            } else if tally.succeeded == 0 {
-                "keeps failing"
-            } else {
-                "fails often"
-            }
-        let exception = cause?.exception.map { isStorm ? " after \($0)" : " with \($0)" } ?? ""
-        let noun = tally.retried > 0 ? "attempt" : "run"
-        let failed = tally.succeeded == 0 ? "" : "\(Format.count(tally.bad)) of "
-
-        var finding = Finding(
-            severity: .warning,
-            text: "Task \(name) \(verb)\(exception).",
-            advice: "\(failed)\(Format.number(tally.total, noun)) failed in the last \(Format.duration(period)). "
-                + (isStorm ? "Check what the task calls, or pause it." : "Fix the cause before you retry them."),
-            link: TaskNamePage.link(name),
-            alert: AlertKey(rule: TaskFailingRule.name, subject: name),
-            messages: tally.bad,
-            seen: tally.first
-        )
-        finding.example = cause?.id
-        return finding
-    }
-
-    // MARK: Workers and versions
-
-    /// Groups keys by worker or by version, and returns the groups that stand out.
-    ///
-    /// - Parameter comparesWithPast: Whether the others also count from before a group began to fail. A complete
-    ///   rollout leaves nothing else to compare with.
-    private func outliers(among keys: [Key], by group: (Key) -> String?, comparesWithPast: Bool) -> [String: Outlier] {
-        let groups = Dictionary(grouping: keys, by: group)
-        guard groups.count > 1 else { return [:] }
-        let everywhere = counts.byName(keys)
-        var outliers: [String: Outlier] = [:]
-        for case (let subject?, let keys) in groups where !subject.isEmpty {
-            guard tally(of: keys, since: -.infinity).bad >= 5 else { continue }
-            outliers[subject] =
-                outlier(keys, everywhere, othersSince: nil)
-                ?? (comparesWithPast ? outlier(keys, everywhere, othersSince: -.infinity) : nil)
-        }
-        return outliers
-    }
-
-    /// Compares one group with all others. Returns nil if it does not stand out, or has recovered.
-    ///
-    /// - Parameters:
-    ///   - everywhere: The counts of all groups, including this one, by task name.
-    ///   - othersSince: From when the other groups count, or nil for the time of this group's first failure.
-    private func outlier(
-        _ keys: [Key],
-        _ everywhere: [String: RecentAttempts.Steps],
-        othersSince: Double?
-    ) -> Outlier? {
-        let own = counts.byName(keys)
-        var best: Outlier?
-        for period in RecentAttempts.periods {
-            let since = max(now - period, tally(of: keys, since: now - period).first)
-            let comparisons = Self.compare(own, since: since, with: everywhere, since: othersSince ?? since)
-
-            // A bad deploy may break one name among many that work, or each of many names a few times.
-            let single = comparisons.filter { FailureComparison.standsOut([$0]) }
-            let failing = single.isEmpty && FailureComparison.standsOut(comparisons) ? comparisons : single
-            guard !failing.isEmpty else { continue }
-
-            // A longer period is preferred unless it dilutes the share of failures.
-            let sum = failing.reduce(Tally()) { $0 + $1.own }
-            guard sum.share >= (best?.tally.share ?? 0) * 0.9 else { continue }
-            let worstFirst = failing.filter { $0.own.bad > 0 }.sorted { ($1.own.bad, $0.name) < ($0.own.bad, $1.name) }
-            best = Outlier(
-                keys: keys,
-                names: worstFirst.map(\.name),
-                tally: sum,
-                expected: FailureComparison.expected(failing),
-                period: period
-            )
-        }
-        guard let best else { return nil }
-
-        let lately = tally(of: best.failingKeys, since: now - RecentAttempts.periods[0])
-        let hasRecovered = lately.succeeded >= 10 && lately.share < best.tally.share / 4
-        return hasRecovered ? nil : best
-    }
-
-    /// Compares each task name that has run both in a group and outside it.
-    private static func compare(
-        _ group: [String: RecentAttempts.Steps],
-        since: Double,
-        with everywhere: [String: RecentAttempts.Steps],
-        since othersSince: Double
-    ) -> [FailureComparison] {
-        group.compactMap { name, steps in
-            guard let all = everywhere[name]?.tally(since: othersSince) else { return nil }
-            let own = steps.tally(since: othersSince)
-            return FailureComparison(
-                name,
-                steps.tally(since: since),
-                othersBad: all.bad - own.bad,
-                of: all.total - own.total
-            )
-        }
-    }
+    // MARK: Wording
 
     private func finding(_ outlier: Outlier, version: String, on workers: [String]) -> Finding {
         var finding = finding(
@@ -256,9 +109,10 @@ struct FailureRules {
         let names = outlier.names
         let cause = counts.cause(outlier.failingKeys, now: now)
         let tasks = names.count > 2 ? "\(names[0]) and \(names.count - 1) other tasks" : FindingRules.list(names)
+        let exception = cause?.exception.map { " with \($0)" } ?? ""
         var finding = Finding(
             severity: .warning,
-            text: "\(subject) fails \(tasks)\(cause?.exception.map { " with \($0)" } ?? "").",
+            text: "\(subject) fails \(tasks)\(exception).",
             advice: "\(Format.count(tally.bad)) of \(Format.number(tally.total, "attempt")) failed there in the last "
                 + "\(Format.duration(outlier.period)), against \(Format.percent(outlier.expected)) on \(others). "
                 + fix,

@@ -149,3 +149,10 @@ struct RecentAttempts: Sendable {
         return heaviest?.causes.max { $0.time < $1.time }
     }
 }
+
+extension RecentAttempts {
+    /// The sum of the attempts under these keys, from a time in seconds since 1970.
+    func total(of keys: [Key], since: Double) -> Tally {
+        keys.reduce(Tally()) { sum, key in sum + (cells[key]?.steps.tally(since: since) ?? Tally()) }
+    }
+}

@@ -26,17 +26,16 @@ struct StuckRules {
             // Without a usual run time, it takes a full worker and waiting tasks to raise an alarm.
             let suspects = tasks.filter { $0.isOverdue || (!$0.hasPrecedent && !$0.isMoving) }
             let filling = Self.filling(suspects, reports[worker])
-            let isBlocked = !filling.isEmpty && hasWaitingTasks(worker, filling)
+            let isBlocked = !filling.isEmpty && hasWaitingTasks(on: worker, behind: filling)
             if isBlocked { blocked.insert(worker) }
 
             let blockingIDs = Set(isBlocked ? filling.map(\.id) : [])
             stuck += suspects.filter { blockingIDs.contains($0.id) || ($0.isOverdue && !$0.hasPrecedent) }
         }
 
-        let groups = Dictionary(grouping: stuck, by: \.name).sorted {
-            ($1.value.count, $0.key) < ($0.value.count, $1.key)
-        }
-        return groups.prefix(Self.maxFindings).compactMap { finding($0.value, blocked: blocked) }
+        let byName = Dictionary(grouping: stuck, by: \.name)
+        let mostFirst = byName.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }
+        return mostFirst.prefix(Self.maxFindings).compactMap { finding($0.value, blocked: blocked) }
     }
 
     /// Those of a worker's tasks that take all its slots, or all that it has for one queue.
@@ -48,7 +47,7 @@ struct StuckRules {
         }
     }
 
-    private func hasWaitingTasks(_ worker: String, _ tasks: [RunningTask]) -> Bool {
+    private func hasWaitingTasks(on worker: String, behind tasks: [RunningTask]) -> Bool {
         if holdingTasks.contains(worker) { return true }
         return queues(of: tasks).compactMap(broker.queue).contains { $0.ready > 0 && !$0.isPaused }
     }
@@ -68,34 +67,45 @@ struct StuckRules {
         guard let oldest = tasks.max(by: { ($0.elapsed, $1.id) < ($1.elapsed, $0.id) }) else { return nil }
         let workers = Set(tasks.map(\.worker)).sorted()
         let full = workers.filter(blocked.contains)
-        let location = oldest.location.map { oldest.isMoving ? "" : " at \($0)" } ?? ""
-        let verb =
-            if !oldest.isOverdue {
-                "may be stuck"
-            } else if oldest.isMoving {
-                "runs far too long"
-            } else {
-                "is stuck"
-            }
 
-        let time = Format.duration(oldest.elapsed.rounded())
-        let usual = oldest.history?.runtime.map { "It usually takes at most \(Format.duration($0.p99))." }
-        let sentences = [
-            tasks.count == 1
-                ? "It has run for \(time)." : "\(Format.count(tasks.count)) runs have taken up to \(time).",
-            oldest.isOverdue ? usual : "No successful run is known to have taken that long.",
-            full.isEmpty ? nil : "Other tasks wait, because no slot is free on \(FindingRules.list(full)).",
-            "Check what it waits for, and give it a timeout or a time limit.",
-        ]
         return Finding(
             severity: oldest.isOverdue && !full.isEmpty ? .critical : .warning,
-            text: "Task \(oldest.name) \(verb) on \(FindingRules.list(workers))\(location).",
-            advice: sentences.compactMap(\.self).joined(separator: " "),
+            text: Self.text(about: oldest, on: workers),
+            advice: Self.advice(about: oldest, runs: tasks.count, fullWorkers: full),
             link: "/tasks/\(Format.path(oldest.id))",
             alert: AlertKey(rule: TaskStuckRule.name, subject: oldest.name),
             since: (now - oldest.elapsed).rounded(),
             explains: [NoProgressRule.name, OldestMessageRule.name, QueueStalledRule.name],
             queues: queues(of: tasks)
         )
+    }
+
+    private static func text(about task: RunningTask, on workers: [String]) -> String {
+        let verb =
+            if !task.isOverdue {
+                "may be stuck"
+            } else if task.isMoving {
+                "runs far too long"
+            } else {
+                "is stuck"
+            }
+        var text = "Task \(task.name) \(verb) on \(FindingRules.list(workers))"
+        if let location = task.location, !task.isMoving { text += " at \(location)" }
+        return text + "."
+    }
+
+    private static func advice(about oldest: RunningTask, runs: Int, fullWorkers: [String]) -> String {
+        let time = Format.duration(oldest.elapsed.rounded())
+        var sentences = [runs == 1 ? "It has run for \(time)." : "\(Format.count(runs)) runs have taken up to \(time)."]
+        if !oldest.isOverdue {
+            sentences.append("No successful run is known to have taken that long.")
+        } else if let runtime = oldest.history?.runtime {
+            sentences.append("It usually takes at most \(Format.duration(runtime.p99)).")
+        }
+        if !fullWorkers.isEmpty {
+            sentences.append("Other tasks wait, because no slot is free on \(FindingRules.list(fullWorkers)).")
+        }
+        sentences.append("Check what it waits for, and give it a timeout or a time limit.")
+        return sentences.joined(separator: " ")
     }
 }

@@ -32,6 +32,17 @@ struct UnfinishedMessages: Sendable {
     private static let maxEntries = 5000
     /// A shutdown requeues long runs, while short ones finish. So only runs of fewer seconds count for their name.
     private static let shortRun = 20.0
+    /// The seconds after its last message at which a streak is forgotten.
+    private static let taskRequeuesLifetime = 3600.0
+    private static let nameRequeuesLifetime = 60.0
+    private static let nameExpiriesLifetime = 86_400.0
+    private static let workerExpiriesLifetime = 60.0
+    /// The seconds for which a name's last start is remembered.
+    private static let startLifetime = 300.0
+    /// The seconds after which a worker's streak begins again, if the worker has started any task in it.
+    private static let maxMixedSpan = 300.0
+    /// The starts that a streak tolerates, in addition to those in proportion to its length.
+    private static let toleratedStarts = 20
 
     private(set) var requeuesByID: [String: Streak] = [:]
     /// Requeues are also counted by name, because in a long queue the same message rarely comes back.
@@ -88,17 +99,20 @@ struct UnfinishedMessages: Sendable {
     }
 
     mutating func expire(now: Double) {
-        requeuesByID = requeuesByID.filter { now - $0.value.last < 3600 }
+        requeuesByID = requeuesByID.filter { now - $0.value.last < Self.taskRequeuesLifetime }
         // Runs that raise `Ignore` report no end, so only their starts show that they were not requeued.
         requeuesByName = requeuesByName.filter { _, streak in
-            now - streak.last < 60 && streak.starts <= 2 * streak.count + 20
+            let isMostlyRequeued = streak.starts <= 2 * streak.count + Self.toleratedStarts
+            return now - streak.last < Self.nameRequeuesLifetime && isMostlyRequeued
         }
-        expiriesByName = expiriesByName.filter { now - $0.value.last < 86_400 }
+        expiriesByName = expiriesByName.filter { now - $0.value.last < Self.nameExpiriesLifetime }
         // A worker's streak begins again when the worker mostly starts its tasks, or has stopped doing so.
         namelessExpiriesByWorker = namelessExpiriesByWorker.filter { _, streak in
-            now - streak.last < 60 && streak.starts <= streak.count + 20 && (streak.starts == 0 || streak.span < 300)
+            let isMostlyExpiring = streak.starts <= streak.count + Self.toleratedStarts
+            let hasOldStarts = streak.starts > 0 && streak.span >= Self.maxMixedSpan
+            return now - streak.last < Self.workerExpiriesLifetime && isMostlyExpiring && !hasOldStarts
         }
-        lastStarts = lastStarts.filter { now - $0.value < 300 }
+        lastStarts = lastStarts.filter { now - $0.value < Self.startLifetime }
     }
 
     /// Keeps the half of the tasks with the most requeues.

@@ -17,9 +17,8 @@ final class WorkWatch: Sendable {
         var unfinished = UnfinishedMessages()
         var activity = QueueStalls.Activity()
         var stalls = QueueStalls()
-        /// Where each long task is in the app's code, by task ID.
-        var locations: [String: CodeLocation] = [:]
-        var runtimes = Runtimes()
+        var locations = CodeLocations()
+        var runtimes = RuntimeCache()
         var names = NameWatch()
         var unlisted: [String] = []
         var running: [RunningTask] = []
@@ -27,24 +26,17 @@ final class WorkWatch: Sendable {
         var isRestored = false
     }
 
-    private struct CodeLocation {
-        var text: String
-        /// When the task was last seen to reach another line, or nil if it has not.
-        var moved: Double?
-    }
-
-    /// A cache of the earlier run times of the running tasks' names.
-    private struct Runtimes {
-        var names: Set<String> = []
-        var usual: [String: SeriesBucket] = [:]
-        var longest: [String: Double] = [:]
-        var time = -Double.infinity
-    }
-
-    /// The seconds for which `Runtimes` is reused.
-    private static let runtimesLifetime = 15.0
-    /// The seconds between two requests for a long task's stack. Tasks that have run for less are not looked at.
-    private static let stackInterval = 10.0
+    /// The range of the seconds between two applications of the rules.
+    private static let minRuleInterval = 2.0
+    private static let maxRuleInterval = 10.0
+    /// In a large fleet, the rules must leave the processor to the events. They rest for this many times their cost.
+    private static let restFactor = 20.0
+    /// The seconds after which the workers' reports are refreshed, while a rule needs them.
+    private static let maxReportAge = 20.0
+    /// A task is among the `running` ones after this many seconds.
+    private static let minRunningSeconds = 4.0
+    /// The seconds that a new worker gets to name its tasks before it counts as `unlisted`.
+    private static let listingGraceSeconds = 20.0
 
     /// When the monitor started, in seconds since 1970.
     let began: Double
@@ -76,6 +68,7 @@ final class WorkWatch: Sendable {
     /// Counts a batch of events.
     func observe(_ events: [NamedEvent]) {
         let now = clock.seconds
+        // The versions are looked up outside the lock, and once for each worker, even for one that has none.
         var versions: [String: String?] = [:]
         for event in events where event.name != nil && versions[event.hostname] == nil {
             versions[event.hostname] = .some(fleet.worker(event.hostname)?.appVersion)
@@ -113,16 +106,18 @@ final class WorkWatch: Sendable {
     func run(_ monitor: Monitor) async throws {
         try await withThrowingDiscardingTaskGroup { group in
             // Stacks have their own loop, because a worker may take seconds to reply.
-            group.addTask { try await self.followStacks(monitor) }
+            let sampler = StackSampler(monitor: monitor, work: self, fleet: fleet, clock: clock)
+            group.addTask { try await sampler.run() }
+
             var cost = 0.0
             while true {
-                // In a large fleet, the rules must leave the processor to the events.
-                try await clock.sleep(for: .seconds(min(max(2, 20 * cost), 10)))
+                let interval = min(max(Self.minRuleInterval, Self.restFactor * cost), Self.maxRuleInterval)
+                try await clock.sleep(for: .seconds(interval))
                 let start = clock.seconds
                 defer { cost = clock.seconds - start }
                 let broker = monitor.broker.picture
-                let needsReports = !running.isEmpty || broker.queues.contains { $0.ready > 0 && $0.consumers > 0 }
-                let reports = needsReports ? monitor.inspector.known(age: 20) : monitor.inspector.known
+                let needsReports = !running.isEmpty || broker.hasConsumedBacklog
+                let reports = needsReports ? monitor.inspector.known(age: Self.maxReportAge) : monitor.inspector.known
                 try await applyRules(monitor, broker: broker, reports: reports)
             }
         }
@@ -136,7 +131,7 @@ final class WorkWatch: Sendable {
         let workers = fleet.workers
         let now = clock.seconds
         let isListening = fleet.isListening
-        let running = isListening ? try await runningTasks(monitor.history, workers, now) : []
+        let running = isListening ? try await surveyRunningTasks(on: workers, history: monitor.history, now: now) : []
         let holding = try await monitor.history.workersHoldingDueTasks(among: Set(running.map(\.worker)))
         let rules = monitor.settings.alerts.rules
 
@@ -145,14 +140,13 @@ final class WorkWatch: Sendable {
             workers: isListening ? workers : [],
             reports: reports,
             running: running,
-            activity: QueueStalls.Activity(),
-            limited: rateLimitedQueues(monitor, broker)
+            limited: rateLimitedQueues(in: broker, catalog: monitor.catalog)
         )
         let stallThreshold = (rules[QueueStalledRule.name] ?? QueueStalledRule.defaults).threshold
         let observed = advance(to: now, sample: sample, stallThreshold: stallThreshold)
 
         var names = state.withLock { $0.names }
-        if isListening { try await names.update(monitor, observed.counts, broker, reports) }
+        if isListening { try await names.update(monitor, counts: observed.counts, broker: broker, reports: reports) }
 
         let stuck = StuckRules(
             running: running,
@@ -196,9 +190,8 @@ final class WorkWatch: Sendable {
             state.memory.expire(now: now)
             state.unfinished.expire(now: now)
 
-            var sample = sample
-            sample.activity = exchange(&state.activity, with: QueueStalls.Activity())
-            let stalls = state.stalls.update(sample, threshold: stallThreshold, now: now)
+            let activity = exchange(&state.activity, with: QueueStalls.Activity())
+            let stalls = state.stalls.update(sample, activity: activity, threshold: stallThreshold, now: now)
             return Observations(
                 counts: state.counts,
                 memory: state.memory,
@@ -209,8 +202,12 @@ final class WorkWatch: Sendable {
     }
 
     /// Joins the findings of all rules, and keeps the first for each alert.
-    private static func combined(causes: [Finding], lost: Finding?, ofNames: [Finding], stalls: [Finding]) -> [Finding]
-    {
+    private static func combined(
+        causes: [Finding],
+        lost: Finding?,
+        ofNames: [Finding],
+        stalls: [Finding]
+    ) -> [Finding] {
         // A finding about a worker, a version or memory explains the failures of the task name that it links to.
         let explained = Set(causes.filter { $0.example != nil }.map(\.link))
         var all = causes
@@ -240,98 +237,84 @@ final class WorkWatch: Sendable {
 
     // MARK: Running tasks
 
-    /// The tasks that have run for at least four seconds, the oldest first. This also updates `unlisted`.
-    private func runningTasks(
-        _ history: History,
-        _ workers: [WorkerStatus],
-        _ now: Double
+    /// Reads the tasks that have run for some seconds, the oldest first, and records the `unlisted` workers.
+    private func surveyRunningTasks(
+        on workers: [WorkerStatus],
+        history: History,
+        now: Double
     ) async throws -> [RunningTask] {
+        // A worker that does not report how many tasks it runs may be busy.
         let busy = workers.filter { $0.isAlive && ($0.active ?? 1) > 0 }
         let started = busy.isEmpty ? [:] : Dictionary(grouping: try await history.runningTasks(), by: \.worker)
-        let unlisted = busy.filter { started[$0.name] == nil && $0.areEventsOn == nil && now - $0.heardSince > 20 }
-        state.withLock { $0.unlisted = unlisted.filter { $0.active != nil }.map(\.name) }
 
-        let tasks = busy.flatMap { worker -> [RunningTask] in
-            // A task that raises `Ignore` sends no final event, so the history may know more than the worker runs.
-            (started[worker.name] ?? []).suffix(worker.active ?? .max).map { task in
-                let elapsed: Double = now + worker.drift - task.started
-                return RunningTask(
-                    id: task.id,
-                    name: task.name,
-                    worker: worker.name,
-                    queue: task.queue,
-                    elapsed: elapsed
-                )
-            }
-        }.filter { $0.elapsed >= 4 }
+        let unlisted = busy.filter { started[$0.name] == nil && Self.shouldHaveListedTasks($0, now: now) }
+        state.withLock { $0.unlisted = unlisted.map(\.name) }
 
-        let runtimes = try await runtimes(of: Set(tasks.map(\.name)), history, now)
+        let all = busy.flatMap { Self.runningTasks(on: $0, among: started[$0.name] ?? [], now: now) }
+        let tasks = all.filter { $0.elapsed >= Self.minRunningSeconds }.sorted { $0.elapsed > $1.elapsed }
+
+        let runtimes = try await loadRuntimes(of: Set(tasks.map(\.name)), from: history, now: now)
         let locations = state.withLock { $0.locations }
-        return tasks.sorted { $0.elapsed > $1.elapsed }.map { task in
+        return tasks.map { task in
             var task = task
             task.history = runtimes.usual[task.name]
             task.longest = runtimes.longest[task.name] ?? 0
-            task.location = locations[task.id]?.text
-            task.isMoving = locations[task.id]?.moved.map { now - $0 < 60 } ?? false
+            task.location = locations.text(of: task.id)
+            task.isMoving = locations.isMoving(task.id, now: now)
             return task
         }
     }
 
-    private func runtimes(of names: Set<String>, _ history: History, _ now: Double) async throws -> Runtimes {
-        let cached = state.withLock { $0.runtimes }
-        let isFresh = now - cached.time < Self.runtimesLifetime
-        if names.isEmpty || (isFresh && names.isSubset(of: cached.names)) { return cached }
+    /// Whether a worker has long been counting running tasks, while it is unknown whether it sends their events.
+    private static func shouldHaveListedTasks(_ worker: WorkerStatus, now: Double) -> Bool {
+        worker.active != nil && worker.areEventsOn == nil && now - worker.heardSince > listingGraceSeconds
+    }
 
-        let totals = try await history.totals(only: Array(names), from: now - 86_400, to: now + 1, step: 3600)
-        let new = Runtimes(
-            names: names,
-            usual: Dictionary(totals.map { ($0.name, $0.bucket) }) { _, last in last },
-            longest: isFresh ? cached.longest : try await history.longestRuns(),
-            time: isFresh ? cached.time : now
-        )
-        state.withLock { $0.runtimes = new }
-        return new
+    /// - Parameter started: The worker's started tasks according to the history, the oldest first.
+    private static func runningTasks(
+        on worker: WorkerStatus,
+        among started: [History.StartedTask],
+        now: Double
+    ) -> [RunningTask] {
+        // A task that raises `Ignore` sends no final event, so the history may know more than the worker runs.
+        started.suffix(worker.active ?? .max).map { task in
+            let elapsed: Double = now + worker.drift - task.started
+            return RunningTask(id: task.id, name: task.name, worker: worker.name, queue: task.queue, elapsed: elapsed)
+        }
+    }
+
+    private func loadRuntimes(of names: Set<String>, from history: History, now: Double) async throws -> RuntimeCache {
+        let cached = state.withLock { $0.runtimes }
+        if cached.covers(names, now: now) { return cached }
+
+        let reloaded = try await cached.reloaded(for: names, from: history, now: now)
+        state.withLock { $0.runtimes = reloaded }
+        return reloaded
     }
 
     /// The queues with a recent task that has a rate limit, which can leave their workers idle for any time.
-    private func rateLimitedQueues(_ monitor: Monitor, _ broker: BrokerPicture) -> Set<String> {
-        guard broker.queues.contains(where: { $0.ready > 0 && $0.consumers > 0 }) else { return [] }
+    private func rateLimitedQueues(in broker: BrokerPicture, catalog: TaskCatalog) -> Set<String> {
+        guard broker.hasConsumedBacklog else { return [] }
         let names = Set(state.withLock { $0.counts }.cells.keys.map(\.name))
-        let limited = names.compactMap { monitor.catalog.description(of: $0) }
-            .filter { $0.options["rate_limit"]?.isNull == false }
-        return Set(limited.compactMap(\.queue))
-    }
-
-    // MARK: Stacks
-
-    /// Asks where the oldest suspicious task of each name is, for a few names.
-    private func followStacks(_ monitor: Monitor) async throws {
-        while true {
-            try await clock.sleep(for: .seconds(Self.stackInterval))
-            var names: Set<String> = []
-            let tasks = running.filter { task in
-                task.elapsed >= Self.stackInterval && (task.isOverdue || !task.hasPrecedent)
-                    && fleet.worker(task.worker)?.isChard == true && names.insert(task.name).inserted
-            }
-            for task in tasks.prefix(5) {
-                guard let frame = await monitor.stacks.of(task.id, on: task.worker)?.culprit else { continue }
-                let file = frame.file.split(separator: "/").suffix(2).joined(separator: "/")
-                let line = frame.line.map { ":\($0)" } ?? ""
-                note(location: Format.short("\(file)\(line) in \(frame.function)", 120), of: task.id)
-            }
+        let limited = names.compactMap { catalog.description(of: $0) }.filter { task in
+            guard let rateLimit = task.options["rate_limit"] else { return false }
+            return !rateLimit.isNull
         }
+        return Set(limited.compactMap(\.queue))
     }
 
     /// Records the line that a task is running, and forgets those of tasks that have ended.
     func note(location: String, of id: String) {
         let now = clock.seconds
         state.withLock { state in
-            let ids = Set(state.running.map(\.id))
-            state.locations = state.locations.filter { ids.contains($0.key) }
-
-            var entry = state.locations[id] ?? CodeLocation(text: location)
-            if entry.text != location { entry = CodeLocation(text: location, moved: now) }
-            state.locations[id] = entry
+            let runningIDs = Set(state.running.map(\.id))
+            state.locations.removeAll(except: runningIDs)
+            state.locations.record(location, of: id, now: now)
         }
     }
+}
+
+extension BrokerPicture {
+    /// Whether tasks wait in any queue that has a consumer.
+    fileprivate var hasConsumedBacklog: Bool { queues.contains { $0.ready > 0 && $0.consumers > 0 } }
 }
