@@ -21,6 +21,9 @@ enum RetryQueue: Sendable, Hashable {
         }
     }
 
+    /// An error names at most this many of the queues to choose from.
+    private static let maxNamedChoices = 5
+
     /// Infers the original queue of a task.
     ///
     /// - Parameters:
@@ -43,26 +46,29 @@ enum RetryQueue: Sendable, Hashable {
         // Otherwise only a routing key may be known, which is usually the name of a queue.
         let all = consumed.sorted { $0.key < $1.key }.flatMap(\.value)
         let keys = [storedKey, task.knowsQueue ? task.queue : nil].compactMap { $0 }
-        for key in keys {
-            if let queue = all.first(where: { $0.name == key }) ?? all.first(where: { $0.routingKey == key }) {
-                self = .known(queue.name)
-                return
-            }
-            if queues.contains(key) {
-                self = .known(key)
-                return
-            }
+        if let name = Self.queue(forRoutingKeys: keys, consumed: all, queues: queues) {
+            self = .known(name)
+            return
         }
 
         // The task came from one of the queues that its worker consumes.
         let own = task.worker.flatMap { consumed[$0] } ?? []
-        let served = Set((own.isEmpty ? all : own).map(\.name))
-        if served.count == 1, let only = served.first {
-            self = .known(only)
-        } else {
-            let guess = route.flatMap { served.isEmpty || served.contains($0) ? $0 : nil }
-            self = .unknown(guess: guess, choices: served.isEmpty ? queues.sorted() : served.sorted())
+        let candidates = Set((own.isEmpty ? all : own).map(\.name)).sorted()
+        switch candidates.count {
+        case 0: self = .unknown(guess: route, choices: queues.sorted())
+        case 1: self = .known(candidates[0])
+        default: self = .unknown(guess: candidates.first { $0 == route }, choices: candidates)
         }
+    }
+
+    /// The queue of the first routing key that leads to one.
+    private static func queue(forRoutingKeys keys: [String], consumed: [Consumed], queues: [String]) -> String? {
+        for key in keys {
+            if let named = consumed.first(where: { $0.name == key }) { return named.name }
+            if let bound = consumed.first(where: { $0.routingKey == key }) { return bound.name }
+            if queues.contains(key) { return key }
+        }
+        return nil
     }
 
     /// The operator's choice for an unknown queue.
@@ -82,17 +88,15 @@ enum RetryQueue: Sendable, Hashable {
     ///
     /// - Throws: `PageError.badRequest` if a choice is required but missing.
     func name(_ choice: Choice?) throws(PageError) -> String {
-        guard case .unknown(let guess, let choices) = self else { return known ?? "" }
-        switch choice {
-        case .named(let name): return name
-        case .routes:
+        switch (self, choice) {
+        case (.known(let name), _), (.unknown, .named(let name)):
+            return name
+        case (.unknown(let guess, _), .routes):
             if let guess { return guess }
             throw .badRequest("Cannot retry the task: its worker consumes none of the queues in the monitor's routes.")
-        case nil:
-            let names = choices.isEmpty ? "" : ": \(choices.prefix(5).joined(separator: ", "))"
-            throw .badRequest(
-                "Cannot retry the task: its original queue is unknown. Choose one\(names)."
-            )
+        case (.unknown(_, let choices), nil):
+            let names = choices.isEmpty ? "" : ": \(choices.prefix(Self.maxNamedChoices).joined(separator: ", "))"
+            throw .badRequest("Cannot retry the task: its original queue is unknown. Choose one\(names).")
         }
     }
 

@@ -32,6 +32,26 @@ enum RetryStage {
 struct RetryStageFinder: Sendable {
     /// At most this many retries of retries are followed to find one that is still under way.
     private static let maxGenerations = 20
+    /// A retry that is younger than this many seconds counts as under way, because the second click of a double click
+    /// may reach another monitor.
+    private static let doubleClickSeconds = 1.0
+    /// The seconds by which a stored result may precede the events of its run.
+    private static let clockTolerance = 1.0
+
+    /// What the history and the result backend know about one retry.
+    private struct Generation {
+        /// The retry, or nil if no event has mentioned it.
+        var record: TaskRecord?
+        var stage: RetryStage
+        /// The last retry of this retry, if any.
+        var next: Repetition?
+
+        /// Whether it needs no waiting for. A lost retry may still run, but counts as ended once it has been retried.
+        var isSettled: Bool {
+            let isLost = record?.isOrphaned ?? false
+            return stage.isOver || (isLost && next != nil)
+        }
+    }
 
     let monitor: Monitor
     let snapshot: @Sendable () -> BrokerPicture
@@ -54,8 +74,7 @@ struct RetryStageFinder: Sendable {
 
         for _ in 0..<Self.maxGenerations {
             guard let repetition = next else { break }
-            // The second click of a double click may reach another monitor.
-            if Format.now - repetition.time < 1 { return (.unfinished, []) }
+            if Format.now - repetition.time < Self.doubleClickSeconds { return (.unfinished, []) }
 
             let id = repetition.newID
             // A retry with the same ID is a requeued dead letter.
@@ -64,21 +83,29 @@ struct RetryStageFinder: Sendable {
                 return (await stage(id: id, record: nil, stored: nil), unseen)
             }
 
-            let record = try? await monitor.history.task(id)
-            let stored = record?.isEnded == true ? nil : try? await monitor.storedResult(id)
-            next = try? await monitor.history.repetitions(of: [id])[id]?.last
+            let generation = await readGeneration(of: repetition)
+            guard generation.isSettled else { return (generation.stage, []) }
+            if generation.stage == .vanished { leastAdvanced = .vanished }
+            if generation.stage == .removed || generation.stage == .vanished { unseen.append(id) }
 
-            let current = await stage(of: repetition, record: record, stored: stored)
-            if current == .vanished { leastAdvanced = .vanished }
-            // A lost retry may still run. It counts as ended once it has been retried itself.
-            let isLostAndRetried = record?.isOrphaned == true && next != nil
-            guard current.isOver || isLostAndRetried else { return (current, []) }
-            if current == .removed || current == .vanished { unseen.append(id) }
-
-            guard let record else { break }
+            guard let record = generation.record else { break }
             parent = record
+            next = generation.next
         }
         return (leastAdvanced, unseen)
+    }
+
+    private func readGeneration(of repetition: Repetition) async -> Generation {
+        let id = repetition.newID
+        let record = try? await monitor.history.task(id)
+        let hasEnded = record?.isEnded ?? false
+        let stored = hasEnded ? nil : try? await monitor.storedResult(id)
+        let next = try? await monitor.history.repetitions(of: [id])[id]?.last
+        return Generation(
+            record: record,
+            stage: await stage(of: repetition, record: record, stored: stored),
+            next: next
+        )
     }
 
     /// The stage of one retry, for which there may be no events at all.
@@ -98,15 +125,14 @@ struct RetryStageFinder: Sendable {
     /// The stage by events, the stored result and revocations, without a look at the broker's queues.
     private func reportedStage(id: String, record: TaskRecord?, stored: ResultMeta?) async -> RetryStage {
         guard let moments = try? await monitor.history.moments(id) else { return .unfinished }
-        let isRequeued = record?.isRequeued(moments) == true
-        if let record, record.isEnded, !record.isRunningAgain, !isRequeued {
+        let isRequeued = record?.isRequeued(moments) ?? false
+        let hasEnded = record?.isEnded ?? false
+        if let record, hasEnded, !record.isRunningAgain, !isRequeued {
             return record.isRevokedOnlyInBackend(moments) ? .revoked : .ended
         }
 
         // The monitor may have missed the task's last event.
-        if record?.isEnded != true, let stored, Self.provesEnd(stored, of: record, isRequeued: isRequeued) {
-            return .ended
-        }
+        if !hasEnded, let stored, Self.provesEnd(stored, of: record, isRequeued: isRequeued) { return .ended }
 
         let pending: RetryStage = isRequeued ? .requeued : .unfinished
         // A revoked task does not start, but one that is running continues.
@@ -120,6 +146,6 @@ struct RetryStageFinder: Sendable {
         guard stored.status == .success || (stored.status == .failure && !isRequeued) else { return false }
         // An older result is from an earlier run with this ID.
         let lastBegan = max(record?.started ?? 0, record?.received ?? 0)
-        return (stored.doneAt?.secondsSince1970 ?? .infinity) >= lastBegan - 1
+        return (stored.doneAt?.secondsSince1970 ?? .infinity) >= lastBegan - clockTolerance
     }
 }

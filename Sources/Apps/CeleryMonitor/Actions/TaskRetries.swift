@@ -41,27 +41,22 @@ struct TaskRetries: Sendable {
         }
     }
 
-    /// The workers' replies about all tasks of the request.
-    private struct CachedCheck: Sendable {
-        var replies: RetryCheck
-        var asksAll: Bool
-        var time: ContinuousClock.Instant
-    }
-
-    private static let maxCheckAge = Duration.seconds(10)
+    /// An unconfirmed retry that is younger than this many seconds is probably still being sent.
+    private static let confirmationSeconds = 1.0
+    /// The seconds by which the clocks of a task's sender and its worker may differ.
+    private static let clockTolerance = 1.0
 
     private let monitor: Monitor
     private var steps: StepRetries
-    /// The tasks of the request, about which the workers are asked together.
-    private let ids: [String]
-    private var check: CachedCheck?
-    private var registered: RegisteredNames?
+    private var verifier: RetryVerifier
     private let stages: RetryStageFinder
 
-    /// - Parameter snapshot: A fixed snapshot of the broker. By default, each decision uses the monitor's latest.
+    /// - Parameters:
+    ///   - ids: The tasks of the request, about which the workers are asked together.
+    ///   - snapshot: A fixed snapshot of the broker. By default, each decision uses the monitor's latest.
     init(_ monitor: Monitor, ids: [String] = [], snapshot: BrokerPicture? = nil) {
         self.monitor = monitor
-        self.ids = ids
+        verifier = RetryVerifier(monitor, ids: ids)
         stages = RetryStageFinder(monitor: monitor) { snapshot ?? monitor.broker.picture }
         steps = StepRetries(monitor.processes) { id in
             try await monitor.ask(.processes) { try await monitor.processes?.process(id) }
@@ -109,22 +104,33 @@ struct TaskRetries: Sendable {
         } catch {
             return .refused(ActionRunner.text(error))
         }
-        if isUnregistered(repetition, of: task) { return .refused(repetition.unknownName) }
+        if monitor.isUnregistered(repetition, of: task) { return .refused(repetition.unknownName) }
 
         let unseen = (stage == .removed ? [task.id] : []) + unseenRetries
         let hasRetryVanished = retryStage == .vanished
         if stage.isOver {
-            let retryWarning: RetryPlan.Warning? = hasRetryVanished ? .retryVanished : nil
-            let warning = task.mayOutliveRevocation(moments) ? .revokedWhileRunning : retryWarning
+            let warning = Self.warning(aboutEnded: task, moments: moments, hasRetryVanished: hasRetryVanished)
             return .copy(repetition, warning: warning, unseen: unseen)
         }
 
         // Only a lost task gets this far without having ended.
         if let reason = refusal(ofLost: task, name: repetition.name, stored: stored) { return .refused(reason) }
-        if task.lost == nil {
-            return .copy(repetition, warning: .outcomeUnknown(hasRetryVanished: hasRetryVanished), unseen: unseen)
-        }
-        return .copy(repetition, warning: .workerDied(hasRetryVanished: hasRetryVanished), unseen: unseen)
+        let warning = Self.warning(aboutLost: task, hasRetryVanished: hasRetryVanished)
+        return .copy(repetition, warning: warning, unseen: unseen)
+    }
+
+    private static func warning(
+        aboutEnded task: TaskRecord,
+        moments: [TaskMoment],
+        hasRetryVanished: Bool
+    ) -> RetryPlan.Warning? {
+        if task.mayOutliveRevocation(moments) { return .revokedWhileRunning }
+        return hasRetryVanished ? .retryVanished : nil
+    }
+
+    private static func warning(aboutLost task: TaskRecord, hasRetryVanished: Bool) -> RetryPlan.Warning {
+        if task.lost == nil { return .outcomeUnknown(hasRetryVanished: hasRetryVanished) }
+        return .workerDied(hasRetryVanished: hasRetryVanished)
     }
 
     /// Why the task's own message forbids a retry, or nil if the task has ended or is lost.
@@ -134,7 +140,7 @@ struct TaskRetries: Sendable {
         case .requeued: RetryPlan.requeued
         case .revoked: RetryPlan.revoked
         case .unfinished where task.isOrphaned && task.state == "STARTED": nil
-        case .unfinished where task.isOrphaned && task.state == "RECEIVED": redelivery(of: task)
+        case .unfinished where task.isOrphaned && task.state == "RECEIVED": monitor.redeliveryRefusal(for: task)
         case .unfinished: RetryPlan.unfinished
         }
     }
@@ -147,18 +153,18 @@ struct TaskRetries: Sendable {
         case .revoked:
             return RetryPlan.revokedRetry
         case .unfinished, .requeued:
-            let isUnconfirmed = retry.map { !$0.isConfirmed && Format.now - $0.time >= 1 } ?? false
-            return isUnconfirmed ? RetryPlan.unconfirmed : RetryPlan.underWay
+            guard let retry, !retry.isConfirmed else { return RetryPlan.underWay }
+            return Format.now - retry.time >= Self.confirmationSeconds ? RetryPlan.unconfirmed : RetryPlan.underWay
         }
     }
 
     /// Why a lost task runs again without a retry, or nil if nothing suggests that it does.
     private func refusal(ofLost task: TaskRecord, name: String, stored: ResultMeta?) -> String? {
-        let isSentAgain = (task.sent ?? 0) > (task.started ?? 0) + 1
+        let isSentAgain = (task.sent ?? 0) > (task.started ?? 0) + Self.clockTolerance
         if stored?.status == .retry || isSentAgain { return RetryPlan.sentAgain }
         // For a task that is marked as lost, the current setting says nothing: the app may have turned `acks_late` on
         // since.
-        if task.lost == nil, monitor.catalog.acksLate(name) == true { return redelivery(of: task) }
+        if task.lost == nil, monitor.catalog.acksLate(name) == true { return monitor.redeliveryRefusal(for: task) }
         return nil
     }
 
@@ -177,7 +183,9 @@ struct TaskRetries: Sendable {
         consent: Consent = Consent(),
         isFirst: Bool = false
     ) async throws -> Outcome {
-        let (task, stored, failure) = try await read(id)
+        let subject = try await RetrySubject(id: id, monitor: monitor)
+        let task = subject.task
+        let stored = subject.stored
         let earlier = try await monitor.history.repetitions(of: [id])[id] ?? []
         if isFirst, earlier.contains(where: \.isConfirmed) { throw PageError.badRequest(RetryPlan.repeated) }
 
@@ -187,19 +195,20 @@ struct TaskRetries: Sendable {
             return .copied(name: task.name ?? id, id: last.newID)
         }
 
-        switch await plan(for: task, stored: stored, earlier: earlier, failure: failure) {
+        switch await plan(for: task, stored: stored, earlier: earlier, failure: subject.storedFailure) {
         case .refused(let reason): throw PageError.badRequest(reason)
         case .step(let process, let step):
             try await steps.retry(process, by: identity.name)
             return .step(step, process: process)
         case .copy(var repetition, let warning, let unseen):
-            if let warning { try expectConsent(consent, to: warning) }
-            if task.state == "SUCCESS" || stored?.status == .success, warning != .retryVanished {
-                try expectSuccessIsAllowed(by: consent, hasUnseen: !unseen.isEmpty)
+            try consent.expectCovers(warning, for: subject, hasUnseen: !unseen.isEmpty)
+            try await verifier.expectNotHeld(unseen)
+            if let warning, warning.isOutcomeInDoubt {
+                try await verifier.expectStopped(task, name: repetition.name, isStopConfirmed: consent.isStopped)
+            } else {
+                try await verifier.expectNotRunning(task)
             }
-            try await expectNotHeld(unseen)
-            try await expectIdle(task, repetition, isInDoubt: warning?.isOutcomeInDoubt == true, consent)
-            try await expectName(repetition, of: task)
+            try await verifier.expectRealName(of: repetition, retrying: task)
 
             let queueName =
                 if let queue { queue } else { try await monitor.retryQueue(of: task, stored, waits: true).name(choice) }
@@ -210,122 +219,29 @@ struct TaskRetries: Sendable {
         }
     }
 
-    /// - Throws: `PageError.badRequest` unless the operator has confirmed the warning.
-    private func expectConsent(_ consent: Consent, to warning: RetryPlan.Warning) throws {
-        if consent.isLost || (consent.isChosen && warning == .workerDied(hasRetryVanished: false)) { return }
-        throw PageError.badRequest("\(warning.text) To retry it anyway, confirm on its page (lost=yes in the API).")
-    }
-
-    /// - Throws: `PageError.badRequest` if the operator took a task that has succeeded to be lost or revoked.
-    private func expectSuccessIsAllowed(by consent: Consent, hasUnseen: Bool) throws {
-        if consent.isLost || consent.wasLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
-        if consent.isRevoked, !hasUnseen { throw PageError.badRequest("It is no longer revoked: it has succeeded.") }
-    }
-
-    /// Reads a task and its stored result. `failure` is set if the result backend is unavailable.
-    private func read(_ id: String) async throws -> (task: TaskRecord, stored: ResultMeta?, failure: String?) {
-        guard let task = try await monitor.history.task(id) else {
-            throw PageError.notFound("Task \(id) is not in the history.")
-        }
-        do {
-            return (task, try await monitor.storedResult(id), nil)
-        } catch CeleryError.noResultBackend, is JSONError {
-            return (task, nil, nil)
-        } catch {
-            return (task, nil, "\(error)")
-        }
-    }
-
     /// Whether a worker has reported the task, or has stored its state.
     private func hasArrived(_ id: String) async -> Bool {
         if (try? await monitor.history.task(id))?.worker != nil { return true }
-        return (try? await monitor.storedResult(id)).map { $0.status != .revoked } ?? false
+        guard let stored = try? await monitor.storedResult(id) else { return false }
+        return stored.status != .revoked
     }
+}
 
-    // MARK: Asking the workers
-
-    /// Asks the workers about all tasks of the request, unless a recent reply is good enough.
-    private mutating func askWorkers(all: Bool) async -> RetryCheck {
-        if let check, .now - check.time <= Self.maxCheckAge, check.asksAll || !all { return check.replies }
-        let replies = await monitor.checkRetries(of: ids, asksAll: all)
-        check = CachedCheck(replies: replies, asksAll: all, time: .now)
-        return replies
-    }
-
-    /// - Throws: `PageError.badRequest` if a worker holds one of the tasks, or may do so.
-    private mutating func expectNotHeld(_ unseen: [String]) async throws {
-        for id in unseen {
-            let replies =
-                ids.contains(id) ? await askWorkers(all: true) : await monitor.checkRetries(of: [id], asksAll: true)
-            let doubt = RetryCheck.Doubt(worker: "", connected: monitor.connectedWorkers, isStopConfirmed: true)
-            if let reason = replies.objection(to: id, doubt: doubt) { throw PageError.badRequest(reason) }
-        }
-    }
-
-    /// - Throws: `PageError.badRequest` if the task runs, may run, or will run again without a retry.
-    private mutating func expectIdle(
-        _ task: TaskRecord,
-        _ repetition: TaskRepetition,
-        isInDoubt: Bool,
-        _ consent: Consent
-    ) async throws {
-        let replies = await askWorkers(all: isInDoubt)
-        let doubt = RetryCheck.Doubt(
-            worker: task.worker ?? "its worker",
-            connected: isInDoubt ? monitor.connectedWorkers : [],
-            isStopConfirmed: consent.isStopped
-        )
-        if let reason = replies.objection(to: task.id, doubt: isInDoubt ? doubt : nil) {
-            throw PageError.badRequest(reason)
+extension TaskRetries.Consent {
+    /// - Throws: `PageError.badRequest` unless the operator has confirmed the warning, or if they took a task that has
+    ///   succeeded to be lost or revoked.
+    fileprivate func expectCovers(_ warning: RetryPlan.Warning?, for subject: RetrySubject, hasUnseen: Bool) throws {
+        if let warning, !confirms(warning) {
+            throw PageError.badRequest("\(warning.text) To retry it anyway, confirm on its page (lost=yes in the API).")
         }
 
-        guard isInDoubt else { return }
-        if task.state == "STARTED", task.lost == nil, await registeredNames().acksLate.contains(repetition.name) {
-            throw PageError.badRequest(redelivery(of: task))
-        }
-
-        // The task may have ended or started again while the workers were asked.
-        let (current, stored, failure) = try await read(task.id)
-        if let failure { throw PageError.badRequest("It may have finished, and its result cannot be read: \(failure)") }
-        guard current == task, stored?.status != .success else {
-            throw PageError.badRequest("Its state has just changed. Check it before you retry it.")
-        }
+        guard subject.hasSucceeded, warning != .retryVanished else { return }
+        if isLost || wasLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
+        if isRevoked, !hasUnseen { throw PageError.badRequest("It is no longer revoked: it has succeeded.") }
     }
 
-    /// - Throws: `PageError.badRequest` if the task's name may be a `shadow`.
-    private mutating func expectName(_ repetition: TaskRepetition, of task: TaskRecord) async throws {
-        // Chard's workers and senders would have reported another name.
-        let isReported = task.sent != nil || task.worker.flatMap(monitor.fleet.worker)?.isChard == true
-        if isKnown(repetition) || isReported { return }
-        guard await registeredNames().names.contains(repetition.name) else {
-            throw PageError.badRequest(repetition.unknownName)
-        }
-    }
-
-    /// Whether the worker that ran the task has not registered its name, which must then be a `shadow`.
-    private func isUnregistered(_ repetition: TaskRepetition, of task: TaskRecord) -> Bool {
-        guard !isKnown(repetition), task.started != nil, let worker = task.worker else { return false }
-        return monitor.catalog.isRegistered(repetition.name, on: worker) == false
-    }
-
-    /// Whether the name of the retry is known to be that of a real task.
-    private func isKnown(_ repetition: TaskRepetition) -> Bool {
-        let name = repetition.name
-        let catalog = monitor.catalog
-        return repetition.isNameCertain || name.hasPrefix("celery.") || catalog.description(of: name) != nil
-            || !catalog.workers(of: name).isEmpty
-    }
-
-    private mutating func registeredNames() async -> RegisteredNames {
-        let names = if let registered { registered } else { await monitor.registeredNames() }
-        registered = names
-        return names
-    }
-
-    private func redelivery(of task: TaskRecord) -> String {
-        let waitsLong = monitor.broker.redis != nil && task.worker.flatMap(monitor.fleet.worker)?.isChard != true
-        let timeout = monitor.celery.configuration.broker.redis.visibilityTimeout / .seconds(1)
-        return RetryPlan.redelivery(of: task, timeout: waitsLong ? timeout : nil, now: Format.now)
+    private func confirms(_ warning: RetryPlan.Warning) -> Bool {
+        isLost || (isChosen && warning == .workerDied(hasRetryVanished: false))
     }
 }
 
