@@ -63,6 +63,15 @@ extension History {
         return try await orphan(condition + " AND arrived < ?", ["\(numbers)", time])
     }
 
+    /// A task that the history counts as waiting.
+    private struct WaitingTask {
+        var number: Int64
+        /// The task's queue, or an empty string if it is unknown.
+        var queue: String
+        var arrived: Double
+        var name: String
+    }
+
     /// One call orphans at most this many tasks.
     private static let maxOrphansPerCall = 50_000
     /// A received task is left alone for this many seconds after its arrival.
@@ -81,26 +90,34 @@ extension History {
             """
         var unassignedMessages = queues.sizes
         var headsByQueue: [String: [String: Double]] = [:]
-        var numbers: [Int64] = []
 
+        /// Whether the queue has delivered later tasks of the same name since a gap that hid this task's fate.
+        func checkOvertaken(_ task: WaitingTask) throws -> Bool {
+            guard task.arrived < gapEnd else { return false }
+            let queueHeads = try headsByQueue[task.queue] ?? heads(of: task.queue, after: gapEnd, db)
+            headsByQueue[task.queue] = queueHeads
+            return task.arrived < (queueHeads[task.name] ?? 0)
+        }
+
+        /// Returns false if no message is left. A queue that is not listed has one for each task from after the gap.
+        func assignMessage(to task: WaitingTask) -> Bool {
+            guard let remaining = unassignedMessages[task.queue] else { return task.arrived >= gapEnd }
+            unassignedMessages[task.queue] = remaining - 1
+            return remaining > 0
+        }
+
+        var numbers: [Int64] = []
         for (state, before) in [("PENDING", time), ("RECEIVED", time - receivedGracePeriod)] {
             let rows = try Row.fetchCursor(db, sql: sql, arguments: ["state": state, "now": before])
             while numbers.count < maxOrphansPerCall, let row = try rows.next() {
-                let queue: String = row[1]
-                let sent: Double = row[2]
-                let name: String = row[3]
-                guard !queues.exempt.contains(name), state == "PENDING" || queues.empty.contains(queue) else {
-                    continue
-                }
+                let task = WaitingTask(number: row[0], queue: row[1], arrived: row[2], name: row[3])
+                if queues.exempt.contains(task.name) { continue }
+                // Only an empty queue proves that no worker holds a received task.
+                if state == "RECEIVED", !queues.empty.contains(task.queue) { continue }
 
-                if sent < gapEnd, headsByQueue[queue] == nil {
-                    headsByQueue[queue] = try heads(of: queue, after: gapEnd, db)
-                }
-                unassignedMessages[queue]? -= 1
-
-                let isOvertaken = sent < min(gapEnd, headsByQueue[queue]?[name] ?? 0)
-                let hasNoMessage = unassignedMessages[queue].map { $0 < 0 } ?? (sent < gapEnd)
-                if isOvertaken || hasNoMessage { numbers.append(row[0]) }
+                let isOvertaken = try checkOvertaken(task)
+                let hasMessage = assignMessage(to: task)
+                if isOvertaken || !hasMessage { numbers.append(task.number) }
             }
         }
         return numbers
@@ -122,13 +139,14 @@ extension History {
     }
 
     private func orphan(_ condition: String, _ arguments: StatementArguments) async throws -> Int {
-        try await write("marking tasks with an unknown outcome") { db in
+        let count = try await write("marking tasks with an unknown outcome") { db in
             try db.execute(
                 sql: "UPDATE tasks SET orphaned = 1 WHERE orphaned = 0 AND \(condition)",
                 arguments: arguments
             )
             return db.changesCount
-        } ?? 0
+        }
+        return count ?? 0
     }
 
     /// Records the tasks that workers have listed as theirs. The caller must have redacted them.
@@ -144,9 +162,8 @@ extension History {
             .sorted { $0.timestamp > $1.timestamp }
         try await change(Dictionary(grouping: newest, by: \.id)) { [settings, redact] task, event in
             for (key, path) in TaskRecord.outputs {
-                guard let text = event.text(key, to: .max), task[keyPath: path] == Redaction.withheld(text, key) else {
-                    continue
-                }
+                guard let text = event.text(key, to: .max) else { continue }
+                guard task[keyPath: path] == Redaction.withheld(text, key) else { continue }
                 let shorten = key == "traceback" ? Traceback.shortened : TaskEventReading.cut
                 task[keyPath: path] = shorten(redact(text), settings.maxText)
             }
@@ -172,6 +189,11 @@ extension History {
 
     /// Returns the IDs of the tasks whose arguments are recorded and contain no secret.
     package func tasksWithoutSecrets(among ids: Set<String>) async throws -> [String] {
-        try await database.read { db in try ids.filter { try EventBatch.row($0, db)?.record.mayHaveSecrets == false } }
+        try await database.read { db in
+            try ids.filter { id in
+                guard let task = try EventBatch.row(id, db)?.record else { return false }
+                return !task.mayHaveSecrets
+            }
+        }
     }
 }

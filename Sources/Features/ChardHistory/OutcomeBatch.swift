@@ -19,6 +19,7 @@ struct OutcomeBatch {
     /// The rows of all names in one period. Beyond this, attempts are counted only in `series`.
     private static let maxOutcomeRows = 10_000
     private static let maxCauseRows = 1000
+    private static let maxVersionLength = 100
 
     private struct Period: Hashable {
         var step: Int
@@ -66,8 +67,10 @@ struct OutcomeBatch {
 
     /// The worker's app version, or an empty string if it is unknown.
     mutating func appVersion(of worker: String) -> String {
-        if versions[worker] == nil { versions[worker] = TaskEventReading.cut(version(worker) ?? "", to: 100) }
-        return versions[worker] ?? ""
+        if let cached = versions[worker] { return cached }
+        let appVersion = TaskEventReading.cut(version(worker) ?? "", to: Self.maxVersionLength)
+        versions[worker] = appVersion
+        return appVersion
     }
 
     /// Counts an event that ends an attempt, and ignores all others.
@@ -77,7 +80,11 @@ struct OutcomeBatch {
         guard let counts = AttemptCounts(event.subject) else { return }
         let worker = event.hostname ?? ""
         let origin = WorkerVersion(worker: worker, version: appVersion(of: worker))
-        let exception = counts.succeeded > 0 ? nil : Self.exceptionType(event.text("exception"), isEncrypted)
+        var cause: Cause?
+        if counts.succeeded == 0 {
+            let exception = Self.exceptionType(in: event.text("exception"), isEncrypted: isEncrypted)
+            cause = Cause(exception: exception, isRetried: counts.retried > 0)
+        }
 
         for step in Self.steps {
             let namePeriod = NamePeriod(
@@ -85,8 +92,7 @@ struct OutcomeBatch {
                 name: name ?? ""
             )
             if name != nil { outcomes[namePeriod, default: [:]][origin, default: AttemptCounts()].add(counts) }
-            guard let exception else { continue }
-            let cause = Cause(exception: exception, isRetried: counts.retried > 0)
+            guard let cause else { continue }
             let empty = Failures(count: 0, first: time, last: time, task: event.id)
             causes[namePeriod, default: [:]][cause, default: empty]
                 .add(Failures(count: 1, first: time, last: time, task: event.id))
@@ -94,7 +100,7 @@ struct OutcomeBatch {
     }
 
     /// `ValueError` for `ValueError('bad')`. Empty for other text, which may contain a task's data.
-    private static func exceptionType(_ text: String?, _ isEncrypted: Bool) -> String {
+    private static func exceptionType(in text: String?, isEncrypted: Bool) -> String {
         guard let text = text.map(RetryCause.unwrapped) else { return "" }
         let type = Traceback.leadingName(of: text)
         let next = text.dropFirst(type.count).first
@@ -124,25 +130,40 @@ struct OutcomeBatch {
 
         for (namePeriod, countsByOrigin) in outcomes {
             let key: StatementArguments = [namePeriod.period.step, namePeriod.name, namePeriod.period.time]
-            var stored = try Set(
+            let stored = try Set(
                 Row.fetchCursor(read, arguments: key).map { WorkerVersion(worker: $0[0], version: $0[1]) }
             )
-            var rows: [WorkerVersion: AttemptCounts] = [:]
-            for (var origin, counts) in countsByOrigin {
-                if stored.count >= Self.maxWorkers, !stored.contains(origin) { origin.worker = "" }
-                if !stored.contains(origin) {
-                    guard stored.count < Self.maxWorkers + Self.maxOverflowRows, try quota.take(namePeriod.period, db)
-                    else { continue }
-                    stored.insert(origin)
-                }
-                rows[origin, default: AttemptCounts()].add(counts)
-            }
+            let rows = try Self.limited(countsByOrigin, stored: stored) { try quota.take(namePeriod.period, db) }
             for (origin, counts) in rows {
                 try write.execute(
                     arguments: key + [origin.worker, origin.version, counts.succeeded, counts.failed, counts.retried]
                 )
             }
         }
+    }
+
+    /// Fits the counts of one name and period into its rows. Workers beyond the limit share an empty name, and counts
+    /// for which no row is left are dropped.
+    ///
+    /// - Parameters:
+    ///   - stored: The rows that exist already.
+    ///   - takeRow: Claims a new row from the table's quota, and returns whether there was one.
+    private static func limited(
+        _ countsByOrigin: [WorkerVersion: AttemptCounts],
+        stored: Set<WorkerVersion>,
+        takeRow: () throws -> Bool
+    ) rethrows -> [WorkerVersion: AttemptCounts] {
+        var existing = stored
+        var rows: [WorkerVersion: AttemptCounts] = [:]
+        for (var origin, counts) in countsByOrigin {
+            if existing.count >= maxWorkers, !existing.contains(origin) { origin.worker = "" }
+            if !existing.contains(origin) {
+                guard existing.count < maxWorkers + maxOverflowRows, try takeRow() else { continue }
+                existing.insert(origin)
+            }
+            rows[origin, default: AttemptCounts()].add(counts)
+        }
+        return rows
     }
 
     private func writeCauses(_ db: Database) throws {
@@ -186,11 +207,14 @@ struct OutcomeBatch {
 
         /// - Returns: Whether a row may be added.
         mutating func take(_ period: Period, _ db: Database) throws -> Bool {
-            let sql = "SELECT count(*) FROM \(table) WHERE step = ? AND time = ?"
-            let count =
-                try rows[period] ?? Int.fetchOne(db.cachedStatement(sql: sql), arguments: [period.step, period.time])
-            rows[period] = (count ?? 0) + 1
-            return count ?? 0 < maxRows
+            let count = try rows[period] ?? storedRows(in: period, db)
+            rows[period] = count + 1
+            return count < maxRows
+        }
+
+        private func storedRows(in period: Period, _ db: Database) throws -> Int {
+            let statement = try db.cachedStatement(sql: "SELECT count(*) FROM \(table) WHERE step = ? AND time = ?")
+            return try Int.fetchOne(statement, arguments: [period.step, period.time]) ?? 0
         }
     }
 

@@ -61,8 +61,12 @@ package struct PhaseRules: Sendable {
 
     package func phase(of task: TaskRecord) -> TaskPhase {
         let usual = TaskPhase(state: task.state)
+        if usual == .queued { return phase(ofUnstarted: task) }
         if usual == .running, task.lost != nil { return .lost }
-        guard usual == .queued else { return task.isOrphaned && !task.isEnded ? .unknown : usual }
+        return task.isOrphaned && !task.isEnded ? .unknown : usual
+    }
+
+    private func phase(ofUnstarted task: TaskRecord) -> TaskPhase {
         if let eta = task.eta.flatMap(Timestamp.init(iso:)), eta.secondsSince1970 > now {
             return task.retries > 0 ? .retrying : .scheduled
         }
@@ -73,49 +77,11 @@ package struct PhaseRules: Sendable {
 
     /// The pause that keeps the task from starting.
     package func pause(of task: TaskRecord) -> Pause? {
-        pauses.first { pause, pattern in
-            let matchesQueue = pause.queue == nil || pause.queue == task.queue
-            guard matchesQueue, pattern?.matches(task.name ?? "") != false else { return false }
+        let match = pauses.first { pause, pattern in
+            if let queue = pause.queue, queue != task.queue { return false }
+            if let pattern, !pattern.matches(task.name ?? "") { return false }
             return pause.arguments.allSatisfy { name, value in task.hasArgument(name, value: value) }
-        }?.pause
-    }
-}
-
-extension TaskRecord {
-    /// The Python types whose repr wraps a string, as in `UUID('…')`.
-    private static let wrapperTypes = ["UUID", "Decimal"]
-
-    /// Whether the task's printed arguments match a pause's condition.
-    ///
-    /// Events do not name positional arguments, so for a name that is not a keyword, any of them may have the value.
-    fileprivate func hasArgument(_ name: String, value: String) -> Bool {
-        // Only a pause's value has a fingerprint after the mark.
-        let value = value.hasPrefix(Redaction.mark) ? Redaction.mark : value
-        let isJSONConstant = ["true", "false", "null"].contains(value)
-        guard isJSONConstant || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
-        if Self.wrapperTypes.contains(where: { args?.contains("\($0)('\(value)')") == true }) { return true }
-
-        let positions = args.flatMap { try? PythonReprReader.arguments($0) } ?? []
-        guard let keywords = try? PythonReprReader.keywords(kwargs ?? "{}") else {
-            return keywordTextContains(name, value: value)
         }
-
-        let first = String(name.prefix { $0 != "." })
-        let isNamed = keywords[name] != nil || keywords[first] != nil || Int(first) != nil
-        let candidates =
-            isNamed
-            ? [FlowArguments(args: positions, kwargs: keywords, parameters: [])]
-            : positions.map { FlowArguments(args: [$0], kwargs: [:], parameters: [first]) }
-        return candidates.contains { arguments in
-            arguments.key([name]) == "\(name)=\(value)" || arguments[name].map { PythonRepr.repr($0) } == value
-        }
-    }
-
-    /// Searches keyword arguments that cannot be parsed, because Celery has truncated them or they have a typed value.
-    private func keywordTextContains(_ name: String, value: String) -> Bool {
-        guard let kwargs else { return false }
-        let wrapped = Self.wrapperTypes.map { "\($0)('\(value)')" }
-        let plain = ["\(value), ", "'\(value)', ", "\(value)}", "'\(value)'}"]
-        return (wrapped + plain).contains { kwargs.contains("'\(name)': \($0)") }
+        return match?.pause
     }
 }

@@ -15,43 +15,23 @@ package final class TaskSecrets: Sendable {
     private static let maxWithheld = 16_384
     /// When this many events are withheld, the older half is dropped.
     private static let maxWithheldEvents = 2000
-    /// The size of one generation of tasks without secrets.
-    private static let maxPlainTasks = 200_000
-    /// The estimated bytes of a dictionary entry, apart from its ID and its values.
-    private static let entryOverhead = 128
+    /// Longer task IDs are not remembered.
+    private static let maxIDBytes = 255
 
-    /// Hashes of the IDs of tasks that have no secret arguments, in two generations.
-    private struct PlainTasks {
-        var young: Set<Int> = []
-        var old: Set<Int> = []
-
-        func contains(idHash: Int) -> Bool { young.contains(idHash) || old.contains(idHash) }
-    }
-
-    /// The secrets by task ID, in two generations. When `young` is full, it replaces `old`.
-    private struct Generations {
-        var young: [String: SecretValues] = [:]
-        var old: [String: SecretValues] = [:]
-        var youngBytes = 0
-        var plain = PlainTasks()
-
-        subscript(id: String) -> SecretValues? { young[id] ?? old[id] }
-    }
-
-    private let generations = Mutex(Generations())
+    private let store: Mutex<SecretStore>
     /// The original events whose output was withheld, until their tasks' arguments are known.
     private let withheld = Mutex<[CeleryMap]>([])
-    private let maxBytes: Int
 
-    package init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
+    package init(maxBytes: Int = 32 << 20) { store = Mutex(SecretStore(maxBytes: maxBytes)) }
 
     /// The secrets of a task, or nil if its arguments are unknown.
     package subscript(id: String) -> SecretValues? {
-        let hash = id.hashValue
-        return generations.withLock { generations in
-            generations[id] ?? (generations.plain.contains(idHash: hash) ? SecretValues() : nil)
-        }
+        let key = SecretStore.Key(id)
+        return store.withLock { $0[key] }
     }
+
+    /// The secrets of an event's task, or nil if its arguments are unknown.
+    private func secrets(of event: CeleryMap) -> SecretValues? { self[event["uuid"]?.stringValue ?? ""] }
 
     /// The tasks with output in these events whose arguments are unknown.
     package func unknown(in events: [CeleryMap]) -> Set<String> {
@@ -59,30 +39,26 @@ package final class TaskSecrets: Sendable {
         return Set(withOutput.compactMap { $0["uuid"]?.stringValue }.filter { self[$0] == nil })
     }
 
-    /// The recently withheld events whose tasks' arguments have become known since, without their secrets.
+    /// Takes out the withheld events whose tasks' arguments have become known, and returns them without their secrets.
     package func released(by redaction: Redaction) -> [CeleryMap] {
         let events = withheld.withLock { events in
-            let split = events.partition { self[$0["uuid"]?.stringValue ?? ""] != nil }
+            let split = events.partition { secrets(of: $0) != nil }
             defer { events.removeSubrange(split...) }
             return Array(events[split...])
         }
         // A retry can have other secrets than the attempt whose exception a `task-retried` event quotes.
-        let safe = events.filter {
-            $0["type"] != "task-retried" || self[$0["uuid"]?.stringValue ?? ""]?.isEmpty == true
+        let safe = events.filter { event in
+            guard event["type"] == "task-retried" else { return true }
+            return secrets(of: event)?.isEmpty ?? false
         }
         return removed(from: safe, by: redaction, maxText: Self.maxWithheld)
     }
 
-    /// Removes all data from the event's output, if its task's arguments are unknown.
+    /// Removes all data from the event's output, if its task's arguments are unknown. The original is kept for
+    /// `released(by:)`.
     package func withholding(_ event: CeleryMap) -> CeleryMap {
         guard let id = event["uuid"]?.stringValue, self[id] == nil else { return event }
-        let size = TaskRecord.outputs.keys.reduce(0) { size, key in size + (event[key]?.stringValue?.utf8.count ?? 0) }
-        if (1...Self.maxWithheld).contains(size) {
-            withheld.withLock { events in
-                if events.count >= Self.maxWithheldEvents { events.removeFirst(Self.maxWithheldEvents / 2) }
-                events.append(event)
-            }
-        }
+        keepForRelease(event)
 
         var event = event
         for key in Self.outputKeys {
@@ -92,6 +68,17 @@ package final class TaskSecrets: Sendable {
         return event
     }
 
+    /// Keeps an event in memory, unless its output is empty or too large.
+    private func keepForRelease(_ event: CeleryMap) {
+        let size = TaskRecord.outputs.keys.reduce(0) { size, key in size + (event[key]?.stringValue?.utf8.count ?? 0) }
+        if (1...Self.maxWithheld).contains(size) {
+            withheld.withLock { events in
+                if events.count >= Self.maxWithheldEvents { events.removeFirst(Self.maxWithheldEvents / 2) }
+                events.append(event)
+            }
+        }
+    }
+
     /// Redacts the arguments in the events, and removes their values from all texts of the same task.
     package func removed(from events: [CeleryMap], by redaction: Redaction, maxText: Int) -> [CeleryMap] {
         var events = events
@@ -99,7 +86,7 @@ package final class TaskSecrets: Sendable {
         for index in events.indices { redactArguments(in: &events[index], by: redaction, maxText: maxText) }
         for index in events.indices { redactChordErrors(in: &events[index], by: redaction) }
 
-        guard generations.withLock({ !$0.young.isEmpty }) else { return events }
+        guard store.withLock({ $0.hasSecrets }) else { return events }
         for index in events.indices { removeSecrets(from: &events[index], by: redaction, maxText: maxText) }
         return events
     }
@@ -122,7 +109,7 @@ package final class TaskSecrets: Sendable {
     private func redactChordErrors(in event: inout CeleryMap, by redaction: Redaction) {
         for key in ["exception", "traceback", "message"] {
             guard case .string(let text) = event[key] else { continue }
-            if let shown = withoutSecrets(ofMemberIn: text, redaction) { event[key] = .string(shown) }
+            if let shown = withoutSecrets(ofMemberIn: text, by: redaction) { event[key] = .string(shown) }
         }
     }
 
@@ -149,7 +136,7 @@ package final class TaskSecrets: Sendable {
 
     /// Removes a member's secrets from a chord's error, which quotes the member's error and is logged by whichever
     /// member ends last. Returns nil for other texts.
-    private func withoutSecrets(ofMemberIn text: String, _ redaction: Redaction) -> String? {
+    private func withoutSecrets(ofMemberIn text: String, by redaction: Redaction) -> String? {
         guard redaction.isEnabled, let (member, end) = ChordErrorText.member(in: text) else { return nil }
         return self[member].map { redaction.hiding($0).text(text) } ?? text[..<end] + Redaction.mark
     }
@@ -166,29 +153,8 @@ package final class TaskSecrets: Sendable {
     ///
     /// - Parameter secrets: An empty value records that the task has none.
     package func remember(_ secrets: SecretValues, of id: String) {
-        guard id.utf8.count <= 255 else { return }
-        let hash = id.hashValue
-        generations.withLock { generations in
-            if secrets.isEmpty {
-                if generations.plain.young.count >= Self.maxPlainTasks {
-                    generations.plain = PlainTasks(old: generations.plain.young)
-                }
-                if generations[id] == nil { generations.plain.young.insert(hash) }
-                return
-            }
-
-            generations.plain.young.remove(hash)
-            generations.plain.old.remove(hash)
-            var all = secrets
-            if let earlier = generations[id] { all.add(earlier) }
-            if generations.youngBytes >= maxBytes / 2 {
-                generations = Generations(old: generations.young, plain: generations.plain)
-            }
-            if let replaced = generations.young.updateValue(all, forKey: id) {
-                generations.youngBytes += all.size - replaced.size
-            } else {
-                generations.youngBytes += all.size + id.utf8.count + Self.entryOverhead
-            }
-        }
+        guard id.utf8.count <= Self.maxIDBytes else { return }
+        let key = SecretStore.Key(id)
+        store.withLock { $0.add(secrets, for: key) }
     }
 }

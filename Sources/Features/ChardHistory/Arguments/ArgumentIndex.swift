@@ -47,22 +47,24 @@ struct ArgumentIndex {
         for change in changes.sorted(by: { $0.number < $1.number }) {
             if change.isReplacement { try Self.delete(change.number, db) }
             guard !change.tokens.isEmpty else { continue }
-            try db.cachedStatement(sql: "INSERT INTO arguments VALUES (?, ?)").execute(arguments: [
-                change.number, change.tokens,
-            ])
-            try db.cachedStatement(sql: "INSERT INTO argument_words (rowid, tokens) VALUES (?, ?)")
-                .execute(arguments: [change.number, change.tokens])
+            try Self.insert(change, into: db)
         }
+    }
+
+    private static func insert(_ change: Change, into db: Database) throws {
+        let values: StatementArguments = [change.number, change.tokens]
+        let insertTokens = try db.cachedStatement(sql: "INSERT INTO arguments VALUES (?, ?)")
+        try insertTokens.execute(arguments: values)
+        let insertWords = try db.cachedStatement(sql: "INSERT INTO argument_words (rowid, tokens) VALUES (?, ?)")
+        try insertWords.execute(arguments: values)
     }
 
     /// Removes the task with this number from the index.
     static func delete(_ number: Int64, _ db: Database) throws {
         let stored = try db.cachedStatement(sql: "SELECT tokens FROM arguments WHERE number = ?")
         guard let tokens = try String.fetchOne(stored, arguments: [number]) else { return }
-        try db.cachedStatement(
-            sql: "INSERT INTO argument_words (argument_words, rowid, tokens) VALUES ('delete', ?, ?)"
-        )
-        .execute(arguments: [number, tokens])
+        let deleteWords = "INSERT INTO argument_words (argument_words, rowid, tokens) VALUES ('delete', ?, ?)"
+        try db.cachedStatement(sql: deleteWords).execute(arguments: [number, tokens])
         try db.cachedStatement(sql: "DELETE FROM arguments WHERE number = ?").execute(arguments: [number])
     }
 

@@ -31,6 +31,8 @@ extension History {
 extension TaskSelect {
     /// Beyond this number of task names, the index is not asked to check the name.
     private static let maxIndexedNames = 50
+    /// Positional arguments are searched in at most this many task names.
+    private static let maxArgumentNames = 5000
 
     /// Builds the condition for a search by argument.
     ///
@@ -94,7 +96,9 @@ extension TaskSelect {
 
     private static let matches = "SELECT rowid FROM argument_words WHERE argument_words MATCH ?"
 
-    fileprivate static func argumentNames(_ db: Database) throws -> [String] { try values(of: "name", db, limit: 5000) }
+    fileprivate static func argumentNames(_ db: Database) throws -> [String] {
+        try values(of: "name", db, limit: maxArgumentNames)
+    }
 
     fileprivate static func isIndexed(_ token: String, _ db: Database) throws -> Bool {
         try Int64.fetchOne(db.cachedStatement(sql: "\(matches) LIMIT 1"), arguments: ["\"\(token)\""]) != nil
@@ -110,7 +114,6 @@ extension TaskSelect {
         _ db: Database,
         many: Int
     ) throws -> SQL? {
-
         guard let expression = conditions.lazy.compactMap(\.argumentWords).first else { return nil }
         let others = conditions.filter { $0.kind != .arguments }
         let indexed = others.filter { $0.knownCount == nil }

@@ -21,8 +21,12 @@ extension Redaction {
     package func parameters(in task: CeleryMap) -> [String] {
         let worker = task["hostname"]?.stringValue
         // `name` comes last, because it can be a `shadow`.
-        return ["task_name", "task", "type", "name"].lazy.compactMap { task[$0]?.stringValue }
-            .map { signatures($0, worker) }.first { !$0.isEmpty } ?? []
+        for key in ["task_name", "task", "type", "name"] {
+            guard let name = task[key]?.stringValue else { continue }
+            let parameters = signatures(name, worker)
+            if !parameters.isEmpty { return parameters }
+        }
+        return []
     }
 
     package func arguments(_ args: [CeleryValue], of task: String?) -> [CeleryValue] {
@@ -38,18 +42,19 @@ extension Redaction {
     package func split(_ repr: String, _ parameters: [String]) -> (shown: String, secrets: SecretValues)? {
         guard let last = parameters.lastIndex(where: { isSecret($0.utf8) }) else { return split(repr) }
         let bytes = Array(repr.utf8)
-        let (items, isComplete) = Self.items(in: bytes)
+        let tuple = PrintedTuple(bytes)
 
         var shown = [UInt8]()
         var removed = [ArraySlice<UInt8>]()
         var copied = 0
-        for (index, range) in items.enumerated().prefix(last + 1) {
+        for (index, range) in tuple.items.enumerated().prefix(last + 1) {
             // In a truncated repr, the last item can contain later arguments.
-            let mayHoldLaterOnes = !isComplete && index == items.count - 1
+            let mayHoldLaterOnes = !tuple.isComplete && index == tuple.items.count - 1
             let isBlank = ["None", "..."].contains { bytes[range].elementsEqual($0.utf8) }
             guard mayHoldLaterOnes || isSecret(parameters[index].utf8), !isBlank else { continue }
             shown += bytes[copied..<range.lowerBound]
-            shown += "'\(Self.mark)'\(mayHoldLaterOnes ? ", ...)" : "")".utf8
+            shown += "'\(Self.mark)'".utf8
+            if mayHoldLaterOnes { shown += ", ...)".utf8 }
             removed.append(bytes[range])
             copied = range.upperBound
         }
@@ -70,42 +75,5 @@ extension Redaction {
             items[index] = .string(Self.mark)
         }
         return .array(items)
-    }
-
-    /// The byte ranges of the items of a printed tuple or list. If the text is truncated or ambiguous, the last item is
-    /// all the remaining text.
-    private static func items(in bytes: [UInt8]) -> (items: [Range<Int>], isComplete: Bool) {
-        guard let first = bytes.first, "([".utf8.contains(first) else { return ([], true) }
-        var items = [Range<Int>]()
-        var start = 1
-        var depth = 0
-        var index = 1
-        var quote: UInt8?
-        while index < bytes.count {
-            let byte = bytes[index]
-            if let open = quote {
-                if byte == UInt8(ascii: "\\"), bytes.dropFirst(index + 1).first == open {
-                    // Celery does not escape backslashes, so this may be a string that ends with one.
-                    if bytes.dropFirst(index + 2).first.map(",)]}:".utf8.contains) == true { break }
-                    index += 1
-                } else if byte == open {
-                    quote = nil
-                }
-            } else if "'\"".utf8.contains(byte) {
-                quote = byte
-            } else if "([{<".utf8.contains(byte) {
-                depth += 1
-            } else if depth > 0 {
-                if ")]}>".utf8.contains(byte) { depth -= 1 }
-            } else if byte == UInt8(ascii: ",") || (index == bytes.count - 1 && ")]".utf8.contains(byte)) {
-                if start < index { items.append(start..<index) }
-                guard byte == UInt8(ascii: ",") else { return (items, true) }
-                start = index + 1
-            } else if byte == UInt8(ascii: " "), start == index {
-                start += 1
-            }
-            index += 1
-        }
-        return start < bytes.count ? (items + [start..<bytes.count], false) : (items, true)
     }
 }
