@@ -4,6 +4,16 @@ import ChardAlerts
 import ChardMonitorModel
 
 extension FindingRules {
+    /// What the pause of a queue and a pause of tasks have in common. Times are seconds since 1970.
+    private struct PauseFacts {
+        var who: String
+        var reason: String
+        var since: Double
+        var until: Double?
+    }
+
+    private static let maxPauseTextLength = 200
+
     /// One finding for each pause, with its Resume button. The pause that holds the most tasks comes first.
     ///
     /// - Parameter ignoring: The Celery workers that do not obey a pause.
@@ -24,7 +34,7 @@ extension FindingRules {
         pause(
             "queue \(paused.queue)",
             holding: [paused.queue: broker.queue(paused.queue)?.ready ?? 0],
-            details: (who: paused.who, reason: paused.reason ?? "", since: paused.since, until: paused.until),
+            details: PauseFacts(who: paused.who, reason: paused.reason ?? "", since: paused.since, until: paused.until),
             link: "/queues/\(Format.path(paused.queue))",
             fix: .init(
                 fixTitle: "Resume",
@@ -40,8 +50,10 @@ extension FindingRules {
         var finding = pause(
             subject,
             holding: holding,
-            details: (
-                who: paused.who, reason: paused.reason, since: paused.since.secondsSince1970,
+            details: PauseFacts(
+                who: paused.who,
+                reason: paused.reason,
+                since: paused.since.secondsSince1970,
                 until: paused.until?.secondsSince1970
             ),
             link: Section.flow.path,
@@ -56,7 +68,8 @@ extension FindingRules {
 
         if ignored.isCertain {
             finding.severity = .warning
-            finding.text = "The pause of \(Format.short(subject, 200)) does not stop \(list(ignored.workers))."
+            finding.text =
+                "The pause of \(Format.short(subject, maxPauseTextLength)) does not stop \(list(ignored.workers))."
             finding.advice = "Celery workers ignore a pause of tasks. Pause the whole queue instead. \(finding.advice)"
         } else {
             finding.advice += " \(ignored.text)"
@@ -68,19 +81,19 @@ extension FindingRules {
     private static func pause(
         _ subject: String,
         holding: [String: Int],
-        details: (who: String, reason: String, since: Double, until: Double?),
+        details: PauseFacts,
         link: String,
         fix: Finding.Fix
     ) -> Finding {
         let count = holding.values.reduce(0, &+)
-        let subject = Format.short(subject, 200)
+        let subject = Format.short(subject, maxPauseTextLength)
         let who = details.who.isEmpty ? "Paused" : "Paused by \(details.who)"
-        let reason = details.reason.isEmpty ? "" : ": \(Format.short(details.reason, 200))"
+        let reason = details.reason.isEmpty ? "" : ": \(Format.short(details.reason, maxPauseTextLength))"
         let end = details.until.map { "It ends \(Format.ago(Format.now - $0))." } ?? "It lasts until you resume it."
+        let effect = count == 0 ? "is active" : "holds \(Format.number(count, "task"))"
         return Finding(
             severity: count == 0 ? .note : .warning,
-            text: count == 0
-                ? "A pause of \(subject) is active." : "A pause of \(subject) holds \(Format.number(count, "task")).",
+            text: "A pause of \(subject) \(effect).",
             advice: "\(who)\(reason). \(end)",
             link: link,
             messages: count,

@@ -40,14 +40,28 @@ final class HoldWatch: Sendable {
         }
     }
 
-    /// Counts the held tasks now. Actions call this, so that the next page shows their effect.
-    ///
-    /// - Parameter age: Counts that are newer than this many seconds are kept.
-    func look(unlessNewerThan age: Double = 0) async {
+    /// Counts the held tasks now, and updates the open pages. Actions call this, so that the next page shows their
+    /// effect.
+    func look() async {
         let began = WallClock.seconds
-        guard hasStore || broker.picture.queue(BrokerLineIndex.name) != nil else { return }
-        guard age == 0 || began - current.time >= age else { return }
+        guard canHoldTasks else { return }
+        if await refresh(began: began) { changes.announce(.queues) }
+    }
 
+    /// Counts the held tasks for a page, unless the counts are newer than `age` seconds.
+    func refresh(unlessNewerThan age: Double) async {
+        let began = WallClock.seconds
+        guard canHoldTasks, began - current.time >= age else { return }
+        await refresh(began: began)
+    }
+
+    private var canHoldTasks: Bool { hasStore || broker.picture.queue(BrokerLineIndex.name) != nil }
+
+    /// Stores new counts, or why there are none.
+    ///
+    /// - Returns: False if it was cancelled before it had either.
+    @discardableResult
+    private func refresh(began: Double) async -> Bool {
         do {
             let counts = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count() }
             // A slower count that began earlier must not bring back a pause that has just ended.
@@ -56,10 +70,10 @@ final class HoldWatch: Sendable {
             }
             broker.held.withLock { $0 = current.queues }
         } catch {
-            guard !Task.isCancelled else { return }
+            guard !Task.isCancelled else { return false }
             state.withLock { $0.problem = "\(error)" }
         }
-        if age == 0 { changes.announce(.queues) }
+        return true
     }
 
     private func count() async throws -> HeldCounts {
@@ -70,13 +84,19 @@ final class HoldWatch: Sendable {
         let snapshot = broker.picture
         let depths = Dictionary(snapshot.queues.map { ($0.name, $0.knownReady) }) { first, _ in first }
         // Without the management API, the snapshot has no holding queues.
-        let asksBroker = snapshot.isPartial || snapshot.time == 0
+        let listsAllQueues = !snapshot.isPartial && snapshot.time != 0
         let wereOccupied = occupied.withLock { $0 }
+
         func depth(of name: String) async throws -> Int {
+            switch depths[name] {
+            case .none where listsAllQueues:
+                return 0
             // A new queue's first statistics may be older than its first task, so the broker confirms a fall to zero.
-            if let depth = depths[name] ?? nil, depth > 0 || !wereOccupied.contains(name) { return depth }
-            guard asksBroker || depths.keys.contains(name) else { return 0 }
-            return try await broker.status(name)?.messages ?? 0
+            case .some(let depth?) where depth > 0 || !wereOccupied.contains(name):
+                return depth
+            default:
+                return try await broker.status(name)?.messages ?? 0
+            }
         }
 
         var areOccupied: Set<String> = []
@@ -96,8 +116,8 @@ extension HeldCounts {
         var held = self
         held.time = now
         for (index, paused) in pauses.enumerated() where paused.count > 0 {
-            held.pauses[index].holdingSince =
-                earlier.pauses.first { $0.pause.id == paused.pause.id }?.holdingSince ?? now
+            let before = earlier.pauses.first { $0.pause.id == paused.pause.id }
+            held.pauses[index].holdingSince = before?.holdingSince ?? now
         }
         return held
     }

@@ -27,32 +27,37 @@ package struct QueuePauser: Sendable {
         let consuming = try await QueueConsumers.of(queue, celery, patience: timeout)
 
         // Store the consumers first, so that they can be restored after a failure.
-        let earlier = (existing?.consumers ?? []).filter { old in !consuming.contains { $0.worker == old.worker } }
         if existing == nil || !consuming.isEmpty {
-            try await paused.set(
-                PausedQueue(
-                    queue: queue,
-                    since: existing?.since ?? WallClock.seconds,
-                    who: existing?.who ?? pause.who,
-                    consumers: earlier + consuming,
-                    reason: pause.reason.isEmpty ? existing?.reason : pause.reason,
-                    until: pause.until?.secondsSince1970
-                )
+            let departed = (existing?.consumers ?? []).filter { old in !consuming.contains { $0.worker == old.worker } }
+            let record = PausedQueue(
+                queue: queue,
+                since: existing?.since ?? WallClock.seconds,
+                who: existing?.who ?? pause.who,
+                consumers: departed + consuming,
+                reason: pause.reason.isEmpty ? existing?.reason : pause.reason,
+                until: pause.until?.secondsSince1970
             )
+            try await paused.set(record)
         }
 
-        if let control = paused.flow {
-            let before = try await control.pauses().filter { $0.isOf(queue: queue) }
-            try await control.pause(pause)
-            for old in before { try await control.resume(old.id) }
-        }
+        try await replaceStoredPauses(of: queue, with: pause)
+        let silent = try await cancelConsumers(of: queue, on: consuming.map(\.worker))
+        return (consuming.count, silent)
+    }
 
-        guard !consuming.isEmpty else { return (0, []) }
-        let replies = try await celery.control.cancelConsumer(
-            queue,
-            .init(to: consuming.map(\.worker), timeout: timeout)
-        )
-        return (consuming.count, Set(consuming.map(\.worker)).subtracting(replies.map(\.node)).sorted())
+    /// Stores the new pause before it ends the earlier ones, so that no task starts in between.
+    private func replaceStoredPauses(of queue: String, with pause: Pause) async throws {
+        guard let control = paused.flow else { return }
+        let earlier = try await control.pauses().filter { $0.isOf(queue: queue) }
+        try await control.pause(pause)
+        for old in earlier { try await control.resume(old.id) }
+    }
+
+    /// - Returns: The workers that did not reply.
+    private func cancelConsumers(of queue: String, on workers: [String]) async throws -> [String] {
+        guard !workers.isEmpty else { return [] }
+        let replies = try await celery.control.cancelConsumer(queue, .init(to: workers, timeout: timeout))
+        return Set(workers).subtracting(replies.map(\.node)).sorted()
     }
 
     /// Resumes a queue.

@@ -10,6 +10,10 @@ final class DependencyWatch: Sendable {
     /// The timeout of each call within a check. It is shorter than `timeout`, so that the reason shown is the client's
     /// own.
     static let callTimeout = Duration.milliseconds(2500)
+    /// The delays between two checks of a healthy dependency, of one with a problem, and of one in doubt or local.
+    private static let healthyInterval = Duration.seconds(5)
+    private static let problemInterval = Duration.seconds(2)
+    private static let urgentInterval = Duration.seconds(1)
 
     private let dependencies: [Dependency]
     private let state: Mutex<[DependencyStatus]>
@@ -48,7 +52,7 @@ final class DependencyWatch: Sendable {
     /// Checks a dependency now, and returns whether it responded in time.
     func responds(_ id: Dependency.ID, within limit: Duration) async -> Bool {
         guard let index = dependencies.firstIndex(where: { $0.id == id }) else { return false }
-        return (try? await within(limit) { await self.check(index).state != .unreachable }) ?? false
+        return (try? await within(limit) { await self.check(at: index).state != .unreachable }) ?? false
     }
 
     /// Runs until it is cancelled.
@@ -58,7 +62,7 @@ final class DependencyWatch: Sendable {
                 group.addTask {
                     while !Task.isCancelled {
                         // A shutdown must not wait for a server that hangs.
-                        _ = try? await within(Self.timeout * 2) { await self.check(index) }
+                        _ = try? await within(Self.timeout * 2) { await self.check(at: index) }
                         try? await self.clock.sleep(for: self.delayAfterCheck(at: index))
                     }
                 }
@@ -69,20 +73,20 @@ final class DependencyWatch: Sendable {
     /// A dependency with a problem is checked sooner, to confirm the problem or to notice its end.
     private func delayAfterCheck(at index: Int) -> Duration {
         let status = state.withLock { $0[index] }
-        if status.isInDoubt || status.dependency.isLocal { return .seconds(1) }
-        return [.ok, .unused].contains(status.condition.state) ? .seconds(5) : .seconds(2)
+        if status.isInDoubt || status.dependency.isLocal { return Self.urgentInterval }
+        return [.ok, .unused].contains(status.condition.state) ? Self.healthyInterval : Self.problemInterval
     }
 
-    private func check(_ index: Int) async -> DependencyCondition {
+    private func check(at index: Int) async -> DependencyCondition {
         let condition = try? await running[index].value(age: .zero) {
             let condition = await Self.condition(of: self.dependencies[index])
-            self.record(condition, index)
+            self.record(condition, at: index)
             return condition
         }
         return condition ?? .unknown("The check was cancelled.")
     }
 
-    private func record(_ condition: DependencyCondition, _ index: Int) {
+    private func record(_ condition: DependencyCondition, at index: Int) {
         let isChanged = state.withLock { state in
             let before = state[index].condition
             state[index].record(condition, now: clock.seconds)

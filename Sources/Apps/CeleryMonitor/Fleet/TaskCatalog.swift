@@ -13,20 +13,25 @@ final class TaskCatalog: Sendable {
     /// A worker's tasks by name. The value is nil for a task that the worker has only named.
     typealias Tasks = [String: TaskDescription?]
 
-    private struct Reply {
-        /// The worker's process and app version when it was asked.
-        var code: String
-        var asked: Double
-        /// The worker's tasks, or nil until it has replied.
-        var tasks: Tasks?
+    /// What a worker runs. Its tasks can change only when this does.
+    private struct Deployment: Equatable {
+        var pid: Int
+        var appVersion: String
+
+        /// A value that the worker has not reported is zero or empty.
+        init(of worker: WorkerStatus) {
+            pid = worker.pid ?? 0
+            appVersion = worker.appVersion ?? ""
+        }
     }
 
-    /// The contents of one reply to `registered`.
-    private struct Registration {
-        var tasks: Tasks = [:]
-        /// The exception types in each task's `throws`.
-        var expected: [String: [String]] = [:]
-        var acksLate: [String: Bool] = [:]
+    private struct Reply {
+        /// What the worker ran when it was asked, or nil if it has replied without being asked.
+        var deployment: Deployment?
+        /// When the worker was last asked, in seconds since 1970.
+        var asked = 0.0
+        /// The worker's tasks, or nil until it has replied.
+        var tasks: Tasks?
     }
 
     private struct State {
@@ -37,9 +42,51 @@ final class TaskCatalog: Sendable {
         var expected: [String: Set<String>] = [:]
         /// Each task's `acks_late`, which Celery's workers report too.
         var acksLate: [String: Bool] = [:]
+
+        /// Forgets the replies of workers that are gone or run other code.
+        mutating func keepReplies(of online: [WorkerStatus]) {
+            let old = exchange(&replies, with: [:])
+            for worker in online {
+                let deployment = Deployment(of: worker)
+                let isSame = old[worker.name]?.deployment == deployment
+                replies[worker.name] = isSame ? old[worker.name] : Reply(deployment: deployment)
+            }
+        }
+
+        /// Picks the workers to ask, those that were asked longest ago first, and records that they are being asked.
+        mutating func claimDueWorkers(askingAgain: Bool, now: Double) -> [String] {
+            let candidates = replies.filter { _, reply in
+                reply.tasks == nil ? now - reply.asked >= retryDelay : askingAgain
+            }
+            let due = candidates.sorted { $0.value.asked < $1.value.asked }.prefix(maxWorkersAtOnce).map(\.key)
+            for name in due { replies[name]?.asked = now }
+            return due
+        }
+
+        mutating func add(_ registration: TaskRegistration, from worker: String) {
+            for (name, isLate) in registration.acksLate where acksLate.count < maxNames || acksLate[name] != nil {
+                acksLate[name] = isLate
+            }
+            for (name, types) in registration.expected where expected.count < maxNames {
+                expected[name] = types.isEmpty ? nil : Set(types.prefix(maxExpectedTypes))
+            }
+
+            // Workers with the same tasks share one copy.
+            let tasks = registration.tasks
+            let same = replies.values.lazy.compactMap(\.tasks).first { $0 == tasks }
+            replies[worker, default: Reply()].tasks = same ?? tasks
+            for case let (name, task?) in tasks where newest.count < maxNames || newest[name] != nil {
+                newest[name] = task
+            }
+        }
     }
 
-    private static let maxNames = 10_000
+    private static let maxNames = TaskRegistration.maxNames
+    private static let maxExpectedTypes = 5000
+    /// How often the catalog looks for workers that are due.
+    private static let interval = Duration.milliseconds(250)
+    /// The age up to which `all()` uses the replies that it has.
+    private static let maxReplyAge = Duration.seconds(5)
     /// A reply lists every task, so a large fleet is asked a part at a time.
     private static let maxWorkersAtOnce = 20
     /// Seconds until a worker that has not replied is asked again.
@@ -114,7 +161,7 @@ final class TaskCatalog: Sendable {
     /// The descriptions of the online workers' tasks, by name. It waits for replies if they are older than a few
     /// seconds.
     func all() async -> [TaskDescription] {
-        try? await refreshes.value(age: .seconds(5)) { await self.update(askingAgain: true) }
+        try? await refreshes.value(age: Self.maxReplyAge) { await self.update(askingAgain: true) }
         var workers: [String: [String]] = [:]
         for (worker, reply) in state.withLock({ $0.replies }) {
             for name in (reply.tasks ?? [:]).keys { workers[name, default: []].append(worker) }
@@ -129,7 +176,7 @@ final class TaskCatalog: Sendable {
     func run(_ monitor: Monitor) async throws {
         while true {
             if await update(askingAgain: false) { monitor.changes.announce(.workers) }
-            try await monitor.celery.clock.sleep(for: .milliseconds(250))
+            try await monitor.celery.clock.sleep(for: Self.interval)
         }
     }
 
@@ -139,21 +186,10 @@ final class TaskCatalog: Sendable {
     /// - Returns: Whether any worker has replied.
     @discardableResult
     func update(askingAgain: Bool, now: Double = WallClock.seconds) async -> Bool {
-        let online = workers().filter(\.isAlive).map { (name: $0.name, code: "\($0.pid ?? 0) \($0.appVersion ?? "")") }
+        let online = workers().filter(\.isAlive)
         let due = state.withLock { state in
-            // Forget the replies of workers that are gone or run other code.
-            let old = state.replies
-            state.replies = [:]
-            for (name, code) in online {
-                state.replies[name] = old[name]?.code == code ? old[name] : Reply(code: code, asked: 0)
-            }
-
-            let candidates = state.replies.filter { _, reply in
-                reply.tasks == nil ? now - reply.asked >= Self.retryDelay : askingAgain
-            }
-            let due = candidates.sorted { $0.value.asked < $1.value.asked }.prefix(Self.maxWorkersAtOnce).map(\.key)
-            for name in due { state.replies[name]?.asked = now }
-            return due
+            state.keepReplies(of: online)
+            return state.claimDueWorkers(askingAgain: askingAgain, now: now)
         }
 
         guard !due.isEmpty, let replies = try? await ask(due) else { return false }
@@ -163,45 +199,7 @@ final class TaskCatalog: Sendable {
 
     /// Records a reply to `registered`.
     func record(_ reply: CeleryValue, from worker: String) {
-        guard let registration = Self.registration(in: reply) else { return }
-        let tasks = registration.tasks
-        state.withLock { state in
-            for (name, isLate) in registration.acksLate
-            where state.acksLate.count < Self.maxNames || state.acksLate[name] != nil {
-                state.acksLate[name] = isLate
-            }
-            for (name, types) in registration.expected where state.expected.count < Self.maxNames {
-                state.expected[name] = types.isEmpty ? nil : Set(types.prefix(5000))
-            }
-
-            // Workers with the same tasks share one copy.
-            let same = state.replies.values.lazy.compactMap(\.tasks).first { $0 == tasks }
-            state.replies[worker, default: Reply(code: "", asked: 0)].tasks = same ?? tasks
-            for case let (name, task?) in tasks where state.newest.count < Self.maxNames || state.newest[name] != nil {
-                state.newest[name] = task
-            }
-        }
-    }
-
-    /// Reads the descriptions from a Chard worker, or the lines from a Celery worker. Returns nil for any other reply.
-    private static func registration(in reply: CeleryValue) -> Registration? {
-        var registration = Registration()
-        if let described = reply["tasks"]?.mapValue {
-            for (name, task) in described.prefix(maxNames) where name.utf8.count <= 255 {
-                let description = task.mapValue.map { TaskDescription(name: name, reply: $0) }
-                registration.tasks.updateValue(description, forKey: name)
-                registration.expected[name] = task["throws"]?.arrayValue?.compactMap(\.stringValue)
-                registration.acksLate[name] = task["options"]?["acks_late"]?.boolValue
-            }
-        } else {
-            guard let entries = reply.arrayValue else { return nil }
-            let lines = entries.prefix(maxNames).compactMap(\.stringValue).compactMap(RegisteredLine.init)
-            for line in lines where line.name.utf8.count <= 255 {
-                registration.tasks.updateValue(nil, forKey: line.name)
-                registration.expected[line.name] = line.classes
-                registration.acksLate[line.name] = line.acksLate
-            }
-        }
-        return registration
+        guard let registration = TaskRegistration(reply: reply) else { return }
+        state.withLock { $0.add(registration, from: worker) }
     }
 }

@@ -88,7 +88,7 @@ final class TaskStacks: Sendable {
         }
 
         guard let reply else { return TaskStack(note: "\(worker.name) has not replied to the request for the stack.") }
-        if let error = reply["error"]?.stringValue { return refused(by: worker, error) }
+        if let error = reply["error"]?.stringValue { return recordRefusal(by: worker, error: error) }
         guard let entry = reply.arrayValue?.first(where: { $0["id"]?.stringValue == taskID }) else {
             return TaskStack(note: "\(worker.name) is not running this task now.")
         }
@@ -99,7 +99,7 @@ final class TaskStacks: Sendable {
     }
 
     /// Remembers that a worker has rejected the command, and returns the note about it.
-    private func refused(by worker: WorkerStatus, _ error: String) -> TaskStack {
+    private func recordRefusal(by worker: WorkerStatus, error: String) -> TaskStack {
         let note =
             error.hasPrefix("KeyError")
             ? "\(worker.name) runs an older release of Chard, which does not report stacks."

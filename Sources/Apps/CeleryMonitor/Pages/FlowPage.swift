@@ -76,7 +76,7 @@ struct FlowPage: Page {
         do {
             rules = try await monitor.ask(.redis) {
                 // A pause from the command line shows at once.
-                await monitor.holds.look(unlessNewerThan: 1)
+                await monitor.holds.refresh(unlessNewerThan: 1)
                 return try await flow.rules()
             }
         } catch {
@@ -87,13 +87,13 @@ struct FlowPage: Page {
 
         let tasks = try? await monitor.ask(.workers) { await monitor.catalog.all() }
         let held = monitor.holds.current
+        let truncationNote = "Showing the \(Self.maxLines) longest of \(Format.count(held.lines.count))."
         return Model(
             pauses: held.pauses.map { PauseRow($0.pause, count: $0.count, monitor) },
             rules: rules.map { RuleRow(taskName: $0.task, definition: $0.definition) },
             declared: (tasks ?? []).compactMap { DeclaredRow($0) },
             lines: held.lines.prefix(Self.maxLines).map { LineRow($0) },
-            linesNote: held.lines.count > Self.maxLines
-                ? "Showing the \(Self.maxLines) longest of \(Format.count(held.lines.count))." : nil,
+            linesNote: held.lines.count > Self.maxLines ? truncationNote : nil,
             isEmpty: held.isEmpty && rules.isEmpty,
             canOperate: canOperate
         )
@@ -120,71 +120,6 @@ extension FlowPage.LineRow {
             waiting: Format.count(line.count)
         )
     }
-}
-
-extension FlowPage.DeclaredRow {
-    /// Returns nil for a task without limits.
-    init?(_ task: TaskDescription) {
-        let descriptions: [String?] = [
-            task.flow["concurrency"].flatMap(Self.concurrencyText),
-            task.flow["throttle"].map(Self.throttleText),
-            task.flow["fair"].map { "fair\(Self.keyText($0, preposition: "by"))" },
-            task.flow["unique"].map(Self.uniqueText),
-            task.flow["debounce"].flatMap(Self.debounceText),
-            task.options["rate_limit"]?.stringValue.map { "rate limit \($0)" },
-        ]
-        let parts = descriptions.compactMap(\.self)
-        guard !parts.isEmpty else { return nil }
-        self.init(
-            taskName: task.name,
-            taskPath: TaskNamePage.link(task.name),
-            limits: Format.short(parts.joined(separator: " · "), 500)
-        )
-    }
-
-    private static func concurrencyText(_ rule: CeleryValue) -> String? {
-        guard let limit = rule["limit"]?.intValue else { return nil }
-        return "concurrency \(Format.count(limit))\(keyText(rule, preposition: "per"))\(sharedNameText(rule))"
-    }
-
-    private static func throttleText(_ rule: CeleryValue) -> String {
-        let rates = (rule["rate"]?.arrayValue ?? []).compactMap(\.stringValue).joined(separator: " and ")
-        var text = rates.isEmpty ? "throttle" : "throttle \(rates)"
-        text += keyText(rule, preposition: "per")
-        if let argument = rule["cost"]?.stringValue {
-            text += ", cost \(argument)"
-        } else if let cost = rule["cost"]?.intValue, cost != 1 {
-            text += ", cost \(Format.count(cost))"
-        }
-        return text + sharedNameText(rule)
-    }
-
-    private static func uniqueText(_ rule: CeleryValue) -> String {
-        let text = "unique\(keyText(rule, preposition: "by"))"
-        switch rule["while"]?.stringValue ?? "" {
-        case "": return text
-        case "period": return text + (durationText(rule["for"]).map { " for \($0)" } ?? "")
-        case let stage: return "\(text) while \(stage)"
-        }
-    }
-
-    private static func debounceText(_ rule: CeleryValue) -> String? {
-        guard let wait = durationText(rule["wait"]) else { return nil }
-        let limit = durationText(rule["at_most"]).map { ", at most \($0)" } ?? ""
-        return "debounce \(wait)\(keyText(rule, preposition: "per"))\(limit)"
-    }
-
-    /// The rule's key with a leading space, such as ` per customer_id`. It is empty for a rule without a key.
-    private static func keyText(_ rule: CeleryValue, preposition: String) -> String {
-        let names = rule["key"]?.arrayValue?.compactMap(\.stringValue) ?? []
-        return names.isEmpty ? "" : " \(preposition) \(names.joined(separator: ", "))"
-    }
-
-    private static func sharedNameText(_ rule: CeleryValue) -> String {
-        rule["name"]?.stringValue.map { ", shared as \($0)" } ?? ""
-    }
-
-    private static func durationText(_ seconds: CeleryValue?) -> String? { Format.duration(seconds?.doubleValue) }
 }
 
 extension FlowPage.PauseRow {

@@ -20,12 +20,27 @@ struct ProcessVersionsPage: Page {
         var isRetired: Bool
     }
 
-    /// One row of the comparison.
+    /// One row of the definition that is shown, with the CSS classes of its two cells.
     struct Line: Sendable {
         var left: String
         var right: String
         var leftClass: String
         var rightClass: String
+
+        /// A line that is shown without a comparison.
+        init(plain text: String) {
+            left = ""
+            right = text
+            leftClass = ""
+            rightClass = ""
+        }
+
+        init(_ row: SideBySideDiff.Row) {
+            left = row.old ?? ""
+            right = row.new ?? ""
+            leftClass = row.isChanged && row.old != nil ? "gone" : ""
+            rightClass = row.isChanged && row.new != nil ? "new" : ""
+        }
     }
 
     struct Model: Sendable {
@@ -47,18 +62,21 @@ struct ProcessVersionsPage: Page {
     private let name: String?
     private let version: String?
     /// The version that `version` is compared with.
-    private let beside: String?
+    private let baseVersion: String?
     private let canOperate: Bool
 
     init(_ request: PageRequest) throws(PageError) {
         name = request.value("name")
         version = request.value("version")
-        beside = request.value("beside")
+        baseVersion = request.value("beside")
         canOperate = !request.isReadOnly
     }
 
-    static func path(_ name: String, _ version: String, beside: String? = nil) -> String {
-        path + Format.query([("name", name), ("version", version)] + (beside.map { [("beside", $0)] } ?? []))
+    /// The link to a version, or to its comparison with `baseVersion`.
+    static func path(_ name: String, _ version: String, comparedWith baseVersion: String? = nil) -> String {
+        var fields = [(key: "name", value: name), (key: "version", value: version)]
+        if let baseVersion { fields.append(("beside", baseVersion)) }
+        return path + Format.query(fields)
     }
 
     var topics: Set<Topic> { [.every(seconds: 15)] }
@@ -73,15 +91,15 @@ struct ProcessVersionsPage: Page {
         } catch PageError.notFound {
             all = []
         }
-        let left = try await source(beside, monitor)
-        let right = try await source(version, monitor)
+        let left = try await yamlLines(of: baseVersion, monitor: monitor)
+        let right = try await yamlLines(of: version, monitor: monitor)
         return Model(
             rows: all.indices.map { Self.row(at: $0, in: all, now: now) },
             compared: right == nil ? nil : [name, version].compactMap(\.self).joined(separator: " "),
-            leftTitle: beside ?? "",
+            leftTitle: baseVersion ?? "",
             rightTitle: version ?? "",
             isSide: left != nil,
-            lines: right.map { Self.lines(left, $0) } ?? [],
+            lines: Self.lines(old: left, new: right),
             canOperate: canOperate
         )
     }
@@ -96,7 +114,7 @@ struct ProcessVersionsPage: Page {
             processName: definition.name,
             versionText: version,
             versionPath: path(definition.name, version),
-            comparePath: previous.map { path(definition.name, version, beside: $0.version.description) },
+            comparePath: previous.map { path(definition.name, version, comparedWith: $0.version.description) },
             published: Format.time(definition.published.secondsSince1970, now: now),
             publisher: definition.publisher,
             open: Format.count(definition.open),
@@ -105,7 +123,7 @@ struct ProcessVersionsPage: Page {
     }
 
     /// The lines of a version's YAML, or nil if no version was requested.
-    private func source(_ version: String?, _ monitor: Monitor) async throws -> [String]? {
+    private func yamlLines(of version: String?, monitor: Monitor) async throws -> [String]? {
         guard let name, let version else { return nil }
         guard let number = SemanticVersion(version),
             let published = try await monitor.withProcessEngine({ try await $0.definition(name, number) })
@@ -115,44 +133,9 @@ struct ProcessVersionsPage: Page {
         return published.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
-    /// A line diff, with removals on the left and additions on the right.
-    private static func lines(_ left: [String]?, _ right: [String]) -> [Line] {
-        guard let left else { return right.map { Line(left: "", right: $0, leftClass: "", rightClass: "") } }
-        let difference = right.difference(from: left)
-        var removed = Set<Int>()
-        var inserted = Set<Int>()
-        for change in difference {
-            switch change {
-            case .remove(let offset, _, _): removed.insert(offset)
-            case .insert(let offset, _, _): inserted.insert(offset)
-            }
-        }
-
-        var lines = [Line]()
-        var leftIndex = 0
-        var rightIndex = 0
-        while leftIndex < left.count || rightIndex < right.count {
-            let isRemoved = removed.contains(leftIndex)
-            let isInserted = inserted.contains(rightIndex)
-            let isUnchanged = !isRemoved && !isInserted
-            if isUnchanged, leftIndex >= left.count || rightIndex >= right.count { break }
-
-            var line = Line(
-                left: "",
-                right: "",
-                leftClass: isRemoved ? "gone" : "",
-                rightClass: isInserted ? "new" : ""
-            )
-            if isRemoved || isUnchanged {
-                line.left = left[leftIndex]
-                leftIndex += 1
-            }
-            if isInserted || isUnchanged {
-                line.right = right[rightIndex]
-                rightIndex += 1
-            }
-            lines.append(line)
-        }
-        return lines
+    private static func lines(old: [String]?, new: [String]?) -> [Line] {
+        guard let new else { return [] }
+        guard let old else { return new.map { Line(plain: $0) } }
+        return SideBySideDiff(old: old, new: new).rows.map { Line($0) }
     }
 }

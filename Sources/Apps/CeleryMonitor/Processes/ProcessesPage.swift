@@ -56,6 +56,8 @@ struct ProcessesPage: Page {
     static let section: Section? = .processes
     private static let perPage = 50
     private static let maxApprovals = 100
+    private static let maxTrail = 40
+    private static let maxReasonLength = 200
 
     private let name: String
     private let project: String
@@ -70,7 +72,7 @@ struct ProcessesPage: Page {
         project = request.value("project")?.trimmingCharacters(in: .whitespaces) ?? ""
         input = request.value("input")?.trimmingCharacters(in: .whitespaces) ?? ""
         status = request.value("status").flatMap(ProcessState.Status.init)
-        trail = request.values("at").suffix(40)
+        trail = request.values("at").suffix(Self.maxTrail)
     }
 
     var topics: Set<Topic> { [.every(seconds: 3)] }
@@ -78,7 +80,7 @@ struct ProcessesPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         guard monitor.processes != nil else { return model(of: Listing(), isUnset: true) }
         do {
-            return model(of: try await monitor.withProcessEngine { try await read(from: $0, monitor) })
+            return model(of: try await monitor.withProcessEngine { try await read(from: $0, monitor: monitor) })
         } catch PageError.notFound {
             return model(of: Listing())
         }
@@ -93,7 +95,7 @@ struct ProcessesPage: Page {
         return filter
     }
 
-    private func read(from engine: ProcessEngine, _ monitor: Monitor) async throws -> Listing {
+    private func read(from engine: ProcessEngine, monitor: Monitor) async throws -> Listing {
         var last: ProcessSummary?
         if let id = trail.last { last = try await engine.summary(of: id) }
         let processes = try await monitor.redacted(engine).processes(filter, after: last, limit: Self.perPage + 1)
@@ -108,28 +110,34 @@ struct ProcessesPage: Page {
     private func model(of listing: Listing, isUnset: Bool = false) -> Model {
         let now = Format.now
         let rows = listing.processes.prefix(Self.perPage)
-        let approvals = listing.approvals
-        let pending =
-            approvals.count > Self.maxApprovals
-            ? "More than \(Self.maxApprovals) approvals are"
-            : Format.number(approvals.count, "approval is", "approvals are")
+        let hasOlder = listing.processes.count > rows.count
         return Model(
             chips: chips(listing.counts),
-            approvalsText: approvals.isEmpty ? nil : "\(pending) pending.",
+            approvalsText: Self.approvalsText(count: listing.approvals.count),
             rows: rows.map { Self.row($0, now) },
             names: listing.names,
             nameWords: name,
             projectWords: project,
             inputWords: input,
-            inputProblem: input.isEmpty || InputCondition(input) != nil
-                ? nil : "Search for an input by its name and value, as in order_id=7.",
+            inputProblem: inputProblem,
             stateWord: status?.rawValue,
             summary: listing.processes.isEmpty ? "" : "Page \(trail.count + 1), newest first",
-            newerQuery: trail.isEmpty ? nil : link(status, trail.dropLast()),
-            olderQuery: listing.processes.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
+            newerQuery: trail.isEmpty ? nil : link(status: status, trail: trail.dropLast()),
+            olderQuery: hasOlder ? rows.last.map { link(status: status, trail: trail + [$0.id]) } : nil,
             isSearch: status != nil || !name.isEmpty || !project.isEmpty || !input.isEmpty,
             isUnset: isUnset
         )
+    }
+
+    private var inputProblem: String? {
+        if input.isEmpty || InputCondition(input) != nil { return nil }
+        return "Search for an input by its name and value, as in order_id=7."
+    }
+
+    private static func approvalsText(count: Int) -> String? {
+        if count == 0 { return nil }
+        if count > maxApprovals { return "More than \(maxApprovals) approvals are pending." }
+        return "\(Format.number(count, "approval is", "approvals are")) pending."
     }
 
     static func row(_ process: ProcessSummary, _ now: Double) -> Row {
@@ -142,14 +150,14 @@ struct ProcessesPage: Page {
             version: process.version,
             statusText: ProcessFormat.state(process).stateText,
             statusClass: ProcessFormat.state(process).stateClass,
-            reason: Format.short(process.reason ?? "", 200),
+            reason: Format.short(process.reason ?? "", maxReasonLength),
             project: process.project ?? "",
             started: Format.time(started, now: now),
             took: Format.duration(max(0, (process.ended?.secondsSince1970 ?? now) - started))
         )
     }
 
-    private func link(_ status: ProcessState.Status?, _ trail: [String] = []) -> String {
+    private func link(status: ProcessState.Status?, trail: [String] = []) -> String {
         var fields = trail.map { (key: "at", value: $0) }
         if let status { fields.append(("status", status.rawValue)) }
         if !name.isEmpty { fields.append(("name", name)) }
@@ -160,13 +168,13 @@ struct ProcessesPage: Page {
 
     /// One chip for all processes, and one for each status.
     private func chips(_ counts: [ProcessState.Status: Int]) -> [TasksPage.Chip] {
-        let all = TasksPage.Chip(chipText: "All", chipClass: "", chipQuery: link(nil), isCurrent: status == nil)
+        let all = TasksPage.Chip(chipText: "All", chipClass: "", chipQuery: link(status: nil), isCurrent: status == nil)
         let byStatus = ProcessState.Status.allCases.map { choice in
             TasksPage.Chip(
                 chipText: choice.rawValue,
                 chipClass: "",
                 chipCount: choice == .completed ? nil : Format.count(counts[choice] ?? 0),
-                chipQuery: link(choice),
+                chipQuery: link(status: choice),
                 isCurrent: status == choice
             )
         }

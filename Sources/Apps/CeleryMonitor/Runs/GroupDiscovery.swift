@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardAlerts
 import ChardHistory
 import ChardMonitorModel
 import Synchronization
@@ -26,8 +25,14 @@ final class GroupDiscovery: Sendable {
         /// A cache for tasks that have ended, by task ID.
         var memberships: [String: Membership] = [:]
         /// Groups without a body so far, which can still grow, and when to look at them again.
-        var open: [String: ContinuousClock.Instant] = [:]
+        var nextSearches: [String: ContinuousClock.Instant] = [:]
         var isSearching = false
+    }
+
+    /// Where one search reads from.
+    private struct Sources {
+        var history: History
+        var read: Read
     }
 
     private let state = Mutex(State())
@@ -36,8 +41,11 @@ final class GroupDiscovery: Sendable {
     /// The search in one direction ends after so many tasks that are not members.
     private static let maxMisses = 100
     private static let maxAncestors = 20
+    /// A chord's body is looked for among the first children of the members that ended last.
+    private static let maxBodySenders = 20
+    private static let maxChildren = 1000
     private static let maxMemberships = 100_000
-    private static let maxOpen = 1000
+    private static let maxNextSearches = 1000
 
     /// - Parameter restFactor: A group is searched again only after so many times the duration of its last search.
     init(restFactor: Int = 20) { self.restFactor = restFactor }
@@ -45,58 +53,71 @@ final class GroupDiscovery: Sendable {
     /// Searches for the groups of these tasks. Returns false at once if another search is running.
     ///
     /// - Returns: Whether the history has changed.
-    func search(from seeds: [TaskRecord], in history: History, read: Read) async throws -> Bool {
+    func search(from seeds: [TaskRecord], in history: History, read: @escaping Read) async throws -> Bool {
         guard state.withLock({ state in !exchange(&state.isSearching, with: true) }) else { return false }
         defer { state.withLock { $0.isSearching = false } }
 
+        let sources = Sources(history: history, read: read)
         var searched = Set<String>()
         var hasChanged = false
         for seed in seeds where isWorthReading(seed) {
-            let parent = if let id = seed.parentID { try await history.task(id) } else { TaskRecord?.none }
-            guard parent?.chordID != seed.id, let group = try await membership(seed, read).group,
-                searched.insert(group).inserted
-            else { continue }
+            var parent: TaskRecord?
+            if let parentID = seed.parentID { parent = try await history.task(parentID) }
+            let isRecordedAsBody = parent?.chordID == seed.id
+            if isRecordedAsBody { continue }
+
+            guard let group = try await loadMembership(of: seed, from: sources).group else { continue }
+            guard searched.insert(group).inserted else { continue }
 
             // A chord's body can carry the group of its header, and arrive long after it.
-            var first = seed
-            if let parent, try await membership(parent, read).group == group { first = parent }
-            if try await record(group, around: first, history, read) { hasChanged = true }
+            var start = seed
+            if let parent, try await loadMembership(of: parent, from: sources).group == group { start = parent }
+            if try await record(group, around: start, from: sources) { hasChanged = true }
         }
         return hasChanged
     }
 
     /// Whether the task's stored result has shown that it is in no group.
     func isKnownAlone(_ id: String) -> Bool {
-        state.withLock { $0.memberships[id].map { $0.isStored && $0.group == nil } ?? false }
+        guard let membership = state.withLock({ $0.memberships[id] }) else { return false }
+        return membership.isStored && membership.group == nil
     }
 
     /// Leaves out the tasks that descend from other tasks of the list, because those that follow a chord can carry its
     /// group too.
-    private func withoutDescendants(_ tasks: [TaskRecord], _ history: History) async throws -> [TaskRecord] {
+    private func withoutDescendants(_ tasks: [TaskRecord], in history: History) async throws -> [TaskRecord] {
         let ids = Set(tasks.map(\.id))
-        var followers = ids
+        var idsAndDescendants = ids
         for parent in Set(tasks.compactMap(\.parentID)).subtracting(ids) {
-            var ancestor: String? = parent
-            for _ in 0..<Self.maxAncestors {
-                guard let id = ancestor, !ids.contains(id) else { break }
-                ancestor = try await history.task(id)?.parentID
-            }
-            if ancestor.map(ids.contains) == true { followers.insert(parent) }
+            if try await descends(parent, fromAnyOf: ids, in: history) { idsAndDescendants.insert(parent) }
         }
 
-        func without(parents: Set<String>) -> [TaskRecord] {
-            tasks.filter { $0.parentID == $0.id || $0.parentID.map(parents.contains) != true }
+        func withoutChildren(of parents: Set<String>) -> [TaskRecord] {
+            tasks.filter { task in
+                guard let parent = task.parentID, parent != task.id else { return true }
+                return !parents.contains(parent)
+            }
         }
         // A task that is replaced by a chord is both the members' parent and their body.
-        let members = without(parents: followers)
-        return members.isEmpty ? without(parents: ids) : members
+        let members = withoutChildren(of: idsAndDescendants)
+        return members.isEmpty ? withoutChildren(of: ids) : members
+    }
+
+    private func descends(_ id: String, fromAnyOf ancestors: Set<String>, in history: History) async throws -> Bool {
+        var current = id
+        for _ in 0..<Self.maxAncestors {
+            guard let parent = try await history.task(current)?.parentID else { return false }
+            if ancestors.contains(parent) { return true }
+            current = parent
+        }
+        return false
     }
 
     /// Whether the task may be in a group that is not recorded yet, or in one that may have grown.
     private func isWorthReading(_ task: TaskRecord) -> Bool {
         guard let group = task.groupID else { return task.isEnded && !task.isProcessStep }
         return state.withLock { state in
-            guard let nextSearch = state.open[group] else { return false }
+            guard let nextSearch = state.nextSearches[group] else { return false }
             return nextSearch <= .now
         }
     }
@@ -104,46 +125,46 @@ final class GroupDiscovery: Sendable {
     /// Finds the members and the body of a group, and records them.
     ///
     /// - Returns: Whether the history has changed.
-    private func record(_ group: String, around seed: TaskRecord, _ history: History, _ read: Read) async throws -> Bool
-    {
+    private func record(_ group: String, around seed: TaskRecord, from sources: Sources) async throws -> Bool {
         let began = ContinuousClock.now
         var candidates = [seed]
         for isLater in [false, true] {
-            candidates += try await members(of: group, from: seed, isLater: isLater, history, read)
+            candidates += try await members(of: group, nextTo: seed, isLater: isLater, from: sources)
         }
-        let members = try await withoutDescendants(candidates, history)
-        let body = try await body(after: members, history, read)
+        let members = try await withoutDescendants(candidates, in: sources.history)
+        let body = try await body(after: members, from: sources)
 
         state.withLock { state in
-            if state.open.count >= Self.maxOpen { state.open = [:] }
-            state.open[group] = body == nil ? .now + (.now - began) * restFactor : nil
+            if state.nextSearches.count >= Self.maxNextSearches { state.nextSearches = [:] }
+            state.nextSearches[group] = body == nil ? .now + (.now - began) * restFactor : nil
         }
 
         let isRecorded = members.allSatisfy { $0.groupID == group && (body == nil || $0.chordID != nil) }
         guard !isRecorded else { return false }
-        try await history.join(members, group: group, body: body)
+        try await sources.history.join(members, group: group, body: body)
         return true
     }
 
     /// Collects the members of a group among the tasks that arrived before or after `seed`.
     private func members(
         of group: String,
-        from seed: TaskRecord,
+        nextTo seed: TaskRecord,
         isLater: Bool,
-        _ history: History,
-        _ read: Read
+        from sources: Sources
     ) async throws -> [TaskRecord] {
         var members = [TaskRecord]()
         var last = seed.id
         var misses = 0
         while members.count < WorkflowOutline.maxTasks {
-            let tasks = try await history.neighbours(of: last, isLater: isLater, limit: Self.maxMisses)
+            let tasks = try await sources.history.neighbours(of: last, isLater: isLater, limit: Self.maxMisses)
             guard let next = tasks.last else { break }
             for task in tasks {
-                let taskGroup =
-                    if let reported = task.groupID { reported } else { try await membership(task, read).group }
-                misses = taskGroup == group ? 0 : misses + 1
-                if misses == 0 { members.append(task) }
+                if try await groupID(of: task, from: sources) == group {
+                    members.append(task)
+                    misses = 0
+                } else {
+                    misses += 1
+                }
                 if misses == Self.maxMisses { return members }
             }
             last = next.id
@@ -153,20 +174,26 @@ final class GroupDiscovery: Sendable {
 
     /// Finds a chord's body. The member that ends last sends it, after it has stored its result with the list of its
     /// children.
-    private func body(after members: [TaskRecord], _ history: History, _ read: Read) async throws -> TaskRecord? {
+    private func body(after members: [TaskRecord], from sources: Sources) async throws -> TaskRecord? {
         let lastEndedFirst = members.sorted { ($0.ended ?? .infinity) > ($1.ended ?? .infinity) }
-        for member in lastEndedFirst.prefix(20) {
-            let children = try await history.children(of: member, limit: 1000)
+        for member in lastEndedFirst.prefix(Self.maxBodySenders) {
+            let children = try await sources.history.children(of: member, limit: Self.maxChildren)
             guard !children.isEmpty else { continue }
-            let own = try await membership(member, read)
+            let own = try await loadMembership(of: member, from: sources)
             if own.group != nil, let body = children.first(where: { !own.children.contains($0.id) }) { return body }
         }
         return nil
     }
 
-    private func membership(_ task: TaskRecord, _ read: Read) async throws -> Membership {
+    private func groupID(of task: TaskRecord, from sources: Sources) async throws -> String? {
+        if let reported = task.groupID { return reported }
+        return try await loadMembership(of: task, from: sources).group
+    }
+
+    /// Reads a task's stored result. It is cached once the task has ended.
+    private func loadMembership(of task: TaskRecord, from sources: Sources) async throws -> Membership {
         if let cached = state.withLock({ $0.memberships[task.id] }) { return cached }
-        let meta = try await read(task.id)
+        let meta = try await sources.read(task.id)
         var membership = Membership(group: meta?.groupID, isStored: meta != nil)
         if membership.group != nil { membership.children = Self.ids(in: .array(meta?.children ?? [])) }
         guard task.isEnded else { return membership }
@@ -182,64 +209,4 @@ final class GroupDiscovery: Sendable {
         if let id = value.stringValue { return [id] }
         return (value.arrayValue ?? []).reduce(into: []) { $0.formUnion(ids(in: $1)) }
     }
-}
-
-extension Monitor {
-    /// Searches the newest workflows of Celery's workers for groups, before anyone looks at them and before their
-    /// results expire.
-    func watchGroups() async throws {
-        while true {
-            try await celery.clock.sleep(for: .seconds(5))
-            guard history.isWriter, celery.resultClient != nil, fleet.workers.contains(where: \.runsOtherSoftware),
-                let rows = try? await history.workflows(after: nil, limit: 40).rows
-            else { continue }
-            let open = rows.filter { $0.kind != "chord" }
-            let seeds = try? await history.possibleMembers(inWorkflows: open.map(\.id))
-            _ = await discoverGroups(from: (seeds ?? []).filter(ranOnCelery))
-        }
-    }
-
-    /// Whether a workflow that looks like a chain may be a chord. In Celery's events, a chord's last member and its
-    /// body look like a chain, and only a stored result shows the difference.
-    ///
-    /// - Parameter seeds: Tasks of the workflow, and maybe of others, that `discoverGroups` has been given.
-    func mayBeChord(_ row: WorkflowRow, seeds: [TaskRecord]) -> Bool {
-        let own = seeds.filter { $0.workflowID == row.id }
-        return row.kind == "chain" && own.contains(where: ranOnCelery) && !own.contains { groups.isKnownAlone($0.id) }
-    }
-
-    private func ranOnCelery(_ task: TaskRecord) -> Bool {
-        task.worker.flatMap(fleet.worker)?.runsOtherSoftware == true
-    }
-
-    /// Searches in the background. A page waits only briefly, and is updated live when the search takes longer.
-    ///
-    /// - Returns: Whether the history has changed in that time.
-    func discoverGroups(from seeds: [TaskRecord]) async -> Bool {
-        guard !seeds.isEmpty, !dependencies.isDown(.redis) else { return false }
-        let (results, continuation) = AsyncStream.makeStream(of: Bool.self)
-        // The task is detached, so that the limits of the page's own requests do not apply.
-        Task.detached {
-            let hasChanged = try? await groups.search(from: seeds, in: history) { id in
-                do {
-                    return try await storedResult(id)
-                } catch is MonitorError {
-                    return nil
-                }
-            }
-            if hasChanged == true { changes.announce(.tasks) }
-            continuation.yield(hasChanged ?? false)
-        }
-        let timer = Task {
-            try await Task.sleep(for: .milliseconds(100))
-            continuation.yield(false)
-        }
-        defer { timer.cancel() }
-        return await results.first { _ in true } ?? false
-    }
-}
-
-extension WorkerStatus {
-    /// Whether the worker is known not to be Chard's, so that its events name no groups.
-    fileprivate var runsOtherSoftware: Bool { software != nil && !isChard }
 }

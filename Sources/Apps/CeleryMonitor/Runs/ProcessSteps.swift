@@ -7,6 +7,32 @@ import ProcessEngine
 ///
 /// The process records when it sent a task and when the task ended. The start time comes from the task's events.
 struct ProcessSteps {
+    /// What an attempt does, which decides its link and its bar.
+    private enum Activity {
+        case task
+        case subprocess
+        /// A compensation for which the step defines no task.
+        case otherCompensation
+        /// The attempt runs no code, but waits, for example for a signal.
+        case waiting
+
+        init(of run: StepReport.Attempt, in step: StepDefinition) {
+            self = run.isCompensation ? Activity(compensating: step) : Activity(running: step)
+        }
+
+        init(running step: StepDefinition) {
+            switch step.kind {
+            case "task", "map": self = .task
+            case "process": self = .subprocess
+            default: self = .waiting
+            }
+        }
+
+        private init(compensating step: StepDefinition) {
+            self = step.undo == nil ? .otherCompensation : .task
+        }
+    }
+
     private let definition: ProcessDefinition
     private let outline: WorkflowOutline
     private let tasks: [String: TaskRecord]
@@ -16,6 +42,7 @@ struct ProcessSteps {
     /// Larger definitions are shown without the roles of their steps, because finding one role examines all other
     /// steps.
     private static let maxStepsWithRoles = 200
+    private static let maxErrorLength = 300
 
     init(
         _ definition: ProcessDefinition,
@@ -34,9 +61,8 @@ struct ProcessSteps {
     func step(_ report: StepReport) -> RunStep {
         let job = report.state.job
         let runs = rows(report)
-        let roles =
-            definition.steps.count > Self.maxStepsWithRoles
-            ? [] : ProcessText.roles(of: report.definition, in: definition)
+        let showsRoles = definition.steps.count <= Self.maxStepsWithRoles
+        let roles = showsRoles ? ProcessText.roles(of: report.definition, in: definition) : []
         var step = RunStep(
             key: report.name,
             name: report.name,
@@ -93,48 +119,41 @@ struct ProcessSteps {
 
         // The task that starts a subprocess has its ID, but not its times.
         let task = tasks[run.id].flatMap { $0.standsForProcess ? nil : $0 }
-        let isTask =
-            run.isCompensation ? report.definition.undo != nil : ["task", "map"].contains(report.definition.kind)
-        let isProcess = !run.isCompensation && report.definition.kind == "process"
+        let activity = Activity(of: run, in: report.definition)
 
         var row = RunStep(
             key: run.id,
             name: [item, label].compactMap { $0 }.joined(separator: ", "),
-            detail: run.error.map { Format.short($0, 300) } ?? "",
-            state: state(run, task, report.definition, isRetried: isRetried),
-            spans: spans(
-                run,
-                task,
-                isWork: isTask || isProcess || run.isCompensation,
-                isTask: isTask,
-                isRetried: isRetried
-            )
+            detail: run.error.map { Format.short($0, Self.maxErrorLength) } ?? "",
+            state: state(of: run, task: task, step: report.definition, isRetried: isRetried),
+            spans: spans(of: run, task: task, activity: activity, isRetried: isRetried)
         )
-        if isTask {
-            row.target = (folder: "/tasks/", id: run.id)
-        } else if isProcess {
-            row.target = (folder: "/processes/", id: run.id)
+        switch activity {
+        case .task: row.target = (folder: "/tasks/", id: run.id)
+        case .subprocess: row.target = (folder: "/processes/", id: run.id)
+        case .otherCompensation, .waiting: break
         }
         return row
     }
 
     private func state(
-        _ run: StepReport.Attempt,
-        _ task: TaskRecord?,
-        _ step: StepDefinition,
+        of run: StepReport.Attempt,
+        task: TaskRecord?,
+        step: StepDefinition,
         isRetried: Bool
     ) -> RunState {
         switch run.outcome {
         case .succeeded where run.isCompensated: return RunState("compensated", "revoked", .finished)
         case .succeeded: return RunState(run.text, "succeeded", .finished)
         case .failed: return isRetried ? RunState("retried", "retry", .finished) : RunState(run.text, "failed", .failed)
-        case .inDoubt where !["task", "map", "process"].contains(step.kind):
-            return RunState("skipped", "off", .finished)
+        case .inDoubt where Activity(running: step) == .waiting: return RunState("skipped", "off", .finished)
         case .inDoubt, .late: return RunState(run.text, "warning", .failed)
         case .running where run.ended != nil: return RunState("not awaited", "off", .finished)
-        case .running: break
+        case .running: return state(ofUnfinished: run, task: task, step: step)
         }
+    }
 
+    private func state(ofUnfinished run: StepReport.Attempt, task: TaskRecord?, step: StepDefinition) -> RunState {
         if let task, !task.isEnded { return state(task) }
         guard task == nil, !run.isCompensation else { return RunState("running", "running", .unfinished) }
         return switch step.work {
@@ -147,12 +166,11 @@ struct ProcessSteps {
         }
     }
 
-    /// - Parameter isWork: Whether the attempt runs code. Any other only waits, for example for a signal.
+    /// The parts of an attempt's bar. They come from its task's events if there are any.
     private func spans(
-        _ run: StepReport.Attempt,
-        _ task: TaskRecord?,
-        isWork: Bool,
-        isTask: Bool,
+        of run: StepReport.Attempt,
+        task: TaskRecord?,
+        activity: Activity,
         isRetried: Bool
     ) -> [RunSpan] {
         let began = Double(run.began) / 1000
@@ -165,16 +183,18 @@ struct ProcessSteps {
             case .inDoubt, .late: .stopped
             }
 
+        if activity == .waiting { return [RunSpan(.waiting, began, ended)] }
+
         var attempts = task.map(outline.attempts) ?? []
-        guard isWork, !attempts.isEmpty else {
-            let isWaiting = !isWork || (isTask && run.outcome == .running)
-            return [RunSpan(isWaiting ? .waiting : kind, began, ended)]
+        guard !attempts.isEmpty else {
+            let mayBeQueued = activity == .task && run.outcome == .running
+            return [RunSpan(mayBeQueued ? .waiting : kind, began, ended)]
         }
 
         attempts[0].queued = began
         attempts[0].omitsBroker = false
         var spans = attempts.flatMap { $0.spans(now: ended) }
-        if run.ended != nil, spans.last?.kind != .waiting, !spans.isEmpty { spans[spans.count - 1].kind = kind }
+        if run.ended != nil, let last = spans.last, last.kind != .waiting { spans[spans.count - 1].kind = kind }
         return spans
     }
 }

@@ -34,9 +34,9 @@ struct FieldReader: Sendable {
     init(_ parameter: String, of task: TaskDescription?, _ redaction: Redaction) {
         let type = task?.types[parameter] ?? ""
         self.parameter = parameter
+        let declared = Kind(rawValue: type.replacing(Self.orNone, with: ""))
         // The user cannot see a masked field, and a password may consist of digits.
-        kind =
-            Kind(rawValue: type.replacing(Self.orNone, with: "")) ?? (redaction.isSecret(parameter.utf8) ? .str : nil)
+        kind = declared ?? (redaction.isSecret(parameter.utf8) ? .str : nil)
         acceptsNone = type.hasSuffix(Self.orNone)
     }
 
@@ -51,7 +51,7 @@ struct FieldReader: Sendable {
         if kind == .str { return acceptsNone && text == "None" ? CeleryValue.null : .string(text) }
 
         let parsed = Self.pythonConstants[text] ?? (try? JSONParser.parse(Array(text.utf8)))
-        guard let kind else { return try untyped(text, parsed) ?? .string(typed) }
+        guard let kind else { return try untyped(text, parsed: parsed) ?? .string(typed) }
         switch (kind, parsed) {
         case (_, .null?) where acceptsNone: return parsed
         case (.float, .int(let number)?): return Double(exactly: number).map(CeleryValue.double) ?? parsed
@@ -63,7 +63,7 @@ struct FieldReader: Sendable {
     }
 
     /// Converts the text of a field without a type. Returns nil if it is to be sent as plain text.
-    private func untyped(_ text: String, _ parsed: CeleryValue?) throws(PageError) -> CeleryValue? {
+    private func untyped(_ text: String, parsed: CeleryValue?) throws(PageError) -> CeleryValue? {
         if let parsed {
             let isExact =
                 switch parsed {

@@ -10,14 +10,13 @@ struct SendEndpoint: Sendable {
     private let recent = RecentRequests()
 
     var endpoint: Endpoint {
-        Endpoint(method: .post, path: "/actions/\(SendTask.name)", role: .operator_, checksItself: true) {
-            request,
-            context in
-            try await respond(request, context)
+        let path = "/actions/\(SendTask.name)"
+        return Endpoint(method: .post, path: path, role: .operator_, checksItself: true) { request, context in
+            try await respond(to: request, context: context)
         }
     }
 
-    private func respond(_ request: Request, _ context: WebContext) async throws -> Response {
+    private func respond(to request: Request, context: WebContext) async throws -> Response {
         let monitor = actions.monitor
         let (fields, identity) = try await actions.admit(SendTask.self, request, context)
         let action = SendTask(fields)

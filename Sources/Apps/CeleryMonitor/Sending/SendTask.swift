@@ -36,7 +36,8 @@ struct SendTask: Action {
 
         let task = monitor.catalog.description(of: form.name)
         var posting = try form.posting(for: task, monitor.redaction)
-        if monitor.celery.appSender?.has(form.name) != true {
+        let isSentByApp = monitor.celery.appSender?.has(form.name) ?? false
+        if !isSentByApp {
             posting.options.serializer = try Self.serializer(monitor.celery.configuration)
         }
         posting.options.queue = posting.options.queue ?? monitor.reportedQueue(of: form.name)
@@ -47,6 +48,10 @@ struct SendTask: Action {
             kwargs: .map(posting.kwargs),
             of: form.name
         )
+        details = auditDetails(of: posting)
+    }
+
+    private func auditDetails(of posting: TaskPosting) -> String {
         let args = redaction.arguments(posting.args, of: form.name)
         let parts = [
             form.text("queue").map { "queue \($0)" },
@@ -54,7 +59,7 @@ struct SendTask: Action {
             posting.args.isEmpty ? nil : PythonRepr.arguments(args),
             posting.kwargs.isEmpty ? nil : PythonRepr.repr(redaction.value(.map(posting.kwargs))),
         ]
-        details = parts.compactMap { $0 }.joined(separator: " ")
+        return parts.compactMap { $0 }.joined(separator: " ")
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
@@ -92,7 +97,9 @@ struct SendTask: Action {
             "uuid": .string(id),
             "name": .string(form.name),
             "timestamp": .double(now),
-            "hostname": .string("\(identity.name) (monitor)"), "queue": CeleryValue(queue), "eta": CeleryValue(eta),
+            "hostname": .string("\(identity.name) (monitor)"),
+            "queue": CeleryValue(queue),
+            "eta": CeleryValue(eta),
             "args": .string(PythonRepr.arguments(posting.args)),
             "kwargs": .string(PythonRepr.keywords(posting.kwargs)),
         ]

@@ -22,6 +22,12 @@ struct TaskNameSettings: Sendable {
     /// Whether the schedules could not be read.
     var areSchedulesUnknown = false
 
+    private static let maxSchedules = 50
+    private static let maxOptions = 100
+    private static let maxNestedOptions = 20
+    private static let maxKeyLength = 100
+    private static let maxValueLength = 600
+
     /// The options whose values are seconds.
     private static let durationOptions: Set<String> = [
         "time_limit", "soft_time_limit", "default_retry_delay", "expires", "for",
@@ -31,7 +37,7 @@ struct TaskNameSettings: Sendable {
         limitsPath = "/limits\(Format.query([("q", name)]))"
         let rules = try? await monitor.ask(.redis) { try await monitor.flow().rules() }
         let overrides = (rules ?? []).filter { GlobPattern($0.task).matches(name) }
-        var facts = monitor.catalog.description(of: name).map { Self.facts($0, monitor) } ?? []
+        var facts = monitor.catalog.description(of: name).map { Self.facts(of: $0, redaction: monitor.redaction) } ?? []
         for rule in overrides {
             let definition: String = monitor.redaction.text(rule.definition)
             facts.append(("Set at runtime for \(rule.task)", definition))
@@ -42,7 +48,7 @@ struct TaskNameSettings: Sendable {
             areSchedulesUnknown = true
             return
         }
-        schedules = listing.rows.filter { $0.entry.task == name }.prefix(50).map { row in
+        schedules = listing.rows.filter { $0.entry.task == name }.prefix(Self.maxSchedules).map { row in
             Schedule(
                 entryName: row.entry.name,
                 entryPath: SchedulePage.path(of: row.entry.name),
@@ -60,16 +66,16 @@ struct TaskNameSettings: Sendable {
         return row.next.map { "due \(Format.ago(Format.now - $0.secondsSince1970))" }
     }
 
-    private static func facts(_ task: TaskDescription, _ monitor: Monitor) -> [(String, String?)] {
+    private static func facts(of task: TaskDescription, redaction: Redaction) -> [(String, String?)] {
         let parameters = task.parameters + (task.isVariadic ? ["…"] : [])
-        let settings = (Array(task.options) + Array(task.flow)).prefix(100).filter { !$0.value.isNull }
+        let settings = (Array(task.options) + Array(task.flow)).prefix(maxOptions).filter { !$0.value.isNull }
         var facts: [(String, String?)] = [
-            ("Parameters", parameters.isEmpty ? nil : Format.short(parameters.joined(separator: ", "), 600)),
+            ("Parameters", parameters.isEmpty ? nil : Format.short(parameters.joined(separator: ", "), maxValueLength)),
             ("Queue", task.queue),
         ]
         for (key, value) in settings {
-            let shown: String = monitor.redaction.text(text(value, of: key))
-            facts.append((Format.short(key, 100), shown))
+            let shown: String = redaction.text(text(value, of: key))
+            facts.append((Format.short(key, maxKeyLength), shown))
         }
         return facts
     }
@@ -78,8 +84,10 @@ struct TaskNameSettings: Sendable {
     private static func text(_ value: CeleryValue, of key: String) -> String {
         if durationOptions.contains(key), let seconds = value.doubleValue { return Format.duration(seconds) }
         guard let map = value.mapValue else { return FactGroup.text(value) }
-        let pairs = map.prefix(20).filter { !$0.value.isNull && $0.value.arrayValue?.isEmpty != true }
-            .map { "\($0.key): \(text($0.value, of: $0.key))" }
-        return Format.short(pairs.joined(separator: ", "), 600)
+        let pairs = map.prefix(maxNestedOptions).compactMap { key, value -> String? in
+            let isEmptyList = value.arrayValue?.isEmpty ?? false
+            return value.isNull || isEmptyList ? nil : "\(key): \(text(value, of: key))"
+        }
+        return Format.short(pairs.joined(separator: ", "), maxValueLength)
     }
 }

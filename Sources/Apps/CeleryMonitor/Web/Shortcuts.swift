@@ -7,6 +7,13 @@ import ProcessEngine
 
 /// Redirects: `/find?q=…` from the search box, and Flower's `/task/ID`.
 struct Shortcuts: Sendable {
+    /// Shorter texts are not searched as the start of a task's ID.
+    private static let minTaskPrefixLength = 4
+    /// A shorter text is more likely an argument of a task than the start of a process's key.
+    private static let minProcessPrefixLength = 8
+    /// Two matches suffice to show that a prefix is ambiguous.
+    private static let maxMatches = 2
+
     let monitor: Monitor
 
     var endpoints: [Endpoint] {
@@ -34,16 +41,25 @@ struct Shortcuts: Sendable {
         let task = try await monitor.history.task(text)
         if let task, !task.standsForProcess { return "/tasks/\(Format.path(text))" }
 
-        let processes = await processes(text)
+        let processes = await findProcesses(matching: text)
         if let process = processes.first, process.displayID == text || Self.isWholeID(text.lowercased()) {
             return ProcessFormat.path(process)
         }
         if task == nil, try await monitor.history.hasWorkflow(text) { return "/workflows/\(Format.path(text))" }
         if task != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
 
-        // The text is no whole ID, so it may be the start of one.
-        let tasks =
-            text.count < 4 ? [] : try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: 2).tasks
+        return try await destination(forPrefix: text, processes: processes)
+    }
+
+    /// The path for a text that is no whole ID, but may be the start of one.
+    ///
+    /// - Parameter processes: The processes whose key begins with the text.
+    private func destination(forPrefix text: String, processes: [ProcessSummary]) async throws -> String {
+        var tasks: [TaskRecord] = []
+        if text.count >= Self.minTaskPrefixLength {
+            tasks = try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: Self.maxMatches).tasks
+        }
+
         if processes.count == 1, tasks.allSatisfy({ $0.id == processes[0].id }) {
             return ProcessFormat.path(processes[0])
         }
@@ -56,14 +72,14 @@ struct Shortcuts: Sendable {
 
     /// The process with this ID, or those whose key begins with it. The list is empty while the database is
     /// unavailable.
-    private func processes(_ text: String) async -> [ProcessSummary] {
+    private func findProcesses(matching text: String) async -> [ProcessSummary] {
         guard monitor.processes != nil else { return [] }
         let scope = FailFastScope(limit: monitor.settings.pageTimeout)
         let processes: [ProcessSummary]? = try? await FailFastScope.$current.withValue(scope) {
             try await monitor.withProcessEngine { engine in
                 if let process = try await engine.summary(of: text) { return [process] }
-                // A short number is more likely an argument of a task.
-                return text.count < 8 ? [] : try await engine.summaries(withPrefix: text.lowercased(), limit: 2)
+                guard text.count >= Self.minProcessPrefixLength else { return [] }
+                return try await engine.summaries(withPrefix: text.lowercased(), limit: Self.maxMatches)
             }
         }
         return processes ?? []

@@ -118,7 +118,7 @@ extension ProcessCommandAPI {
         let id = try request.parameter("id")
         let command = try command(try ProcessBody(request, fields), by: request.identity.name)
         let (summary, definition) = try await monitor.definition(of: id)
-        try check(command, definition, request.identity, monitor.settings.access.approvers)
+        try check(command, against: definition, by: request.identity, approvers: monitor.settings.access.approvers)
         do {
             let status = try await monitor.withProcessEngine { try await $0.perform(command, on: id) }
             return .json(["id": .string(summary.displayID), "status": .string(status.rawValue)])
@@ -130,21 +130,22 @@ extension ProcessCommandAPI {
     /// Rejects a command that cannot succeed in any state of the process.
     private static func check(
         _ command: ProcessCommand,
-        _ definition: ProcessDefinition,
-        _ identity: Identity,
-        _ approvers: Approvers
+        against definition: ProcessDefinition,
+        by identity: Identity,
+        approvers: Approvers
     ) throws(APIError) {
-        func unknown(_ kind: String, _ name: String, _ validNames: [String]) -> APIError {
+        func unknown(_ kind: String, name: String, validNames: [String]) -> APIError {
             let hint = validNames.isEmpty ? "" : "; use \(validNames.joined(separator: ", "))"
             return .badRequest("\(definition.title) has no \(kind) \(Format.short(name, 60))\(hint)")
         }
         switch command {
         case .signal(let name, _, _):
             let signals = definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)
-            guard signals.contains(name) else { throw unknown("signal", name, signals) }
+            guard signals.contains(name) else { throw unknown("signal", name: name, validNames: signals) }
         case .approve(let step, _, _), .reject(let step, _, _):
             guard case .approval(let role) = definition[step]?.work else {
-                throw unknown("approval step", step, definition.steps.filter { $0.kind == "approval" }.map(\.name))
+                let approvalSteps = definition.steps.filter { $0.kind == "approval" }.map(\.name)
+                throw unknown("approval step", name: step, validNames: approvalSteps)
             }
             if let denial = approvers.denial(of: identity, for: role) { throw APIError(.forbidden, denial) }
         default: break

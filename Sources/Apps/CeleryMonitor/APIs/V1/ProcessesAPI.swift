@@ -39,11 +39,15 @@ enum ProcessesAPI: API {
         refusals: [400: "a parameter is unknown or invalid", 404: "nothing is published yet", 503: ProcessAPIs.outage]
     )
 
+    private static let defaultLimit = 100
+    private static let maxLimit = 1000
+    private static let maxInputConditions = 20
+
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let filter = try filter(request)
-        let limit = try request.integer("limit") ?? 100
-        guard (1...1000).contains(limit) else { throw APIError.badRequest("limit must be 1 to 1000") }
-        let maxApprovals = max(100, limit)
+        let limit = try request.integer("limit") ?? defaultLimit
+        guard (1...maxLimit).contains(limit) else { throw APIError.badRequest("limit must be 1 to \(maxLimit)") }
+        let maxApprovals = max(defaultLimit, limit)
 
         // Each list is read with one extra entry, which shows whether there are more.
         let (processes, approvals) = try await monitor.withProcessEngine { engine in
@@ -57,10 +61,11 @@ enum ProcessesAPI: API {
                 try await engine.approvals(limit: maxApprovals + 1)
             )
         }
+        let approvers = monitor.settings.access.approvers
         return .json([
             "processes": .array(processes.prefix(limit).map { .map($0.fields) }),
             "next": CeleryValue(processes.count > limit ? processes[limit - 1].id : nil),
-            "approvals": .array(approvals.prefix(maxApprovals).map { value($0, monitor.settings.access.approvers) }),
+            "approvals": .array(approvals.prefix(maxApprovals).map { json(of: $0, approvers: approvers) }),
             "more_approvals": .bool(approvals.count > maxApprovals),
         ])
     }
@@ -92,8 +97,8 @@ enum ProcessesAPI: API {
         filter.parent = request.arguments.first { $0.key == "parent" }.map { ProcessID.of(task: $0.value) }
         filter.statuses.formUnion(try statuses(request))
         filter.inputs = try inputConditions(request)
-        filter.startedAfter = try time("started_after", request)
-        filter.startedBefore = try time("started_before", request)
+        filter.startedAfter = try time("started_after", in: request)
+        filter.startedBefore = try time("started_before", in: request)
         return filter
     }
 
@@ -112,7 +117,7 @@ enum ProcessesAPI: API {
     private static func inputConditions(_ request: APIRequest) throws(APIError) -> [InputCondition] {
         var conditions: [InputCondition] = []
         for (key, text) in request.arguments where key == "where" {
-            guard let condition = InputCondition(text), conditions.count < 20 else {
+            guard let condition = InputCondition(text), conditions.count < maxInputConditions else {
                 throw .badRequest("where must name an input and its value, as in customer_id=42, at most 20 times")
             }
             conditions.append(condition)
@@ -120,7 +125,7 @@ enum ProcessesAPI: API {
         return conditions
     }
 
-    private static func time(_ name: String, _ request: APIRequest) throws(APIError) -> Timestamp? {
+    private static func time(_ name: String, in request: APIRequest) throws(APIError) -> Timestamp? {
         guard let text = request.text(name) else { return nil }
         guard let time = Timestamp(iso: text) else {
             throw .badRequest("\(name) must be a time such as 2030-01-01T09:00:00Z; encode a + as %2B")
@@ -128,7 +133,7 @@ enum ProcessesAPI: API {
         return time
     }
 
-    private static func value(_ approval: WaitingApproval, _ approvers: Approvers) -> CeleryValue {
+    private static func json(of approval: WaitingApproval, approvers: Approvers) -> CeleryValue {
         [
             "process": .string(approval.process.displayID),
             "name": .string(approval.process.name),

@@ -19,9 +19,10 @@ extension Dependency {
             if let twice = evidence.condition(beside: leader) { return twice }
 
             let limit = monitor.now - SchedulesPage.patience
-            let overdue = active.filter { row in row.next.map { $0.secondsSince1970 < limit } ?? false }.map(
-                \.entry.name
-            )
+            let overdue = active.compactMap { row -> String? in
+                guard let next = row.next, next.secondsSince1970 < limit else { return nil }
+                return row.entry.name
+            }
             guard !overdue.isEmpty else { return .ok() }
             return .degraded(
                 "late",

@@ -24,14 +24,17 @@ struct DependencyRow: Sendable {
         address = dependency.server?.address ?? ""
         state = condition.state.rawValue
         summary = condition.summary
-        stateClass =
-            switch condition.state {
-            case _ where !condition.isChecked: "off"
-            case .unknown: "off"
-            case .ok: "good"
-            case .degraded, .failing, .unreachable, .unused: Verdict.name(status.severity)
-            }
+        stateClass = Self.stateClass(of: status)
         explanation = [condition.problem ?? "", condition.advice].filter { !$0.isEmpty }.joined(separator: " ")
         checked = Format.time(status.checked, now: now)
+    }
+
+    private static func stateClass(of status: DependencyStatus) -> String {
+        guard status.condition.isChecked else { return "off" }
+        switch status.condition.state {
+        case .unknown: return "off"
+        case .ok: return "good"
+        case .degraded, .failing, .unreachable, .unused: return Verdict.name(status.severity)
+        }
     }
 }

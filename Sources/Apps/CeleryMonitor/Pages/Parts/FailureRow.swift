@@ -21,35 +21,49 @@ struct FailureRow: Sendable {
     /// The query that finds all of these tasks, without its `?`, for the form that retries them.
     var query: String
 
+    private static let maxExampleLength = 200
+
     /// - Parameter span: The raw value of the `TimeRange` that was searched.
     init(_ group: FailureGroup, span: String, now: Double) {
-        var fields = [(key: "state", value: "FAILURE")]
-        if !group.name.isEmpty { fields.append(("name", group.name)) }
-        if !group.exception.isEmpty { fields.append(("exception", group.exception)) }
-        fields.append(("since", span))
-        let query = Format.query(fields)
-
         key = "\(group.name) \(group.exception)"
         taskName = group.name.isEmpty ? "unknown task" : group.name
         exception = group.exception.isEmpty ? "unknown" : group.exception
-        namePath = group.name.isEmpty ? nil : TaskNamePage.link(group.name)
+        exampleText = Self.exampleText(of: group) ?? exception
         count = Format.count(group.count)
         hasFailed = group.count > 0
         retried = Format.count(group.retried)
-
-        // The search by exception does not look inside `Retry(…)`.
-        let isWrapped = RetryCause.unwrapped(group.exampleText) != group.exampleText
-        let retriedFields = fields.filter { $0.key != "state" && ($0.key != "exception" || !isWrapped) }
-        retriedPath = group.retried > 0 ? "/tasks\(Format.query(retriedFields))" : nil
-
         first = Format.time(group.first, now: now)
         last = Format.time(group.last, now: now)
+
+        let failedQuery = Self.failedTasksQuery(for: group, span: span)
+        query = String(failedQuery.dropFirst())
+        tasksPath = "/tasks\(failedQuery)"
+        retriedPath = group.retried > 0 ? "/tasks\(Self.retriedTasksQuery(for: group, span: span))" : nil
+        namePath = group.name.isEmpty ? nil : TaskNamePage.link(group.name)
         examplePath = group.exampleID.isEmpty ? nil : "/tasks/\(Format.path(group.exampleID))"
+    }
+
+    /// The error of the group's example task, or nil if it has no text.
+    private static func exampleText(of group: FailureGroup) -> String? {
         // Celery reports `None` for `self.retry()` without an exception.
-        let text = group.exception == "None" ? "retry() without an exception" : group.exampleText
-        exampleText = text.isEmpty ? exception : Format.short(text, 200)
-        tasksPath = "/tasks\(query)"
-        self.query = String(query.dropFirst())
+        if group.exception == "None" { return "retry() without an exception" }
+        return group.exampleText.isEmpty ? nil : Format.short(group.exampleText, maxExampleLength)
+    }
+
+    private static func failedTasksQuery(for group: FailureGroup, span: String) -> String {
+        tasksQuery(state: "FAILURE", name: group.name, exception: group.exception, span: span)
+    }
+
+    private static func retriedTasksQuery(for group: FailureGroup, span: String) -> String {
+        // The search by exception does not look inside `Retry(…)`.
+        let isWrapped = RetryCause.unwrapped(group.exampleText) != group.exampleText
+        return tasksQuery(name: group.name, exception: isWrapped ? "" : group.exception, span: span)
+    }
+
+    /// A query for the Tasks page, with its `?`. Empty values are left out.
+    private static func tasksQuery(state: String = "", name: String, exception: String, span: String) -> String {
+        let filters = [(key: "state", value: state), (key: "name", value: name), (key: "exception", value: exception)]
+        return Format.query(filters.filter { !$0.value.isEmpty } + [(key: "since", value: span)])
     }
 
     /// Sums up the groups, as in `3 failures and 120 retried attempts in the last hour`.

@@ -35,7 +35,7 @@ struct Incidents: Sendable {
     private static let consequences = [OldestMessageRule.name: NoConsumerRule.name]
 
     /// Rules whose findings say which failures the `error-rate` alert has counted.
-    private static let failures: Set = [TaskFailingRule.name, WorkerFailingRule.name, TaskMemoryRule.name]
+    private static let failureRules: Set = [TaskFailingRule.name, WorkerFailingRule.name, TaskMemoryRule.name]
 
     /// - Parameter alerts: The firing alerts that are not acknowledged.
     init(findings: [Finding], alerts: [FiringAlert], silences: [AlertSilence], now: Double) {
@@ -50,7 +50,10 @@ struct Incidents: Sendable {
                 open.append(incident)
             }
         }
-        open = Self.sorted(Self.grouped(Self.folded(Self.sorted(open))))
+
+        // A cause must precede its symptoms to take them in, and grouping can change severities and times.
+        let causes = Self.nestingSymptoms(Self.sorted(open))
+        open = Self.sorted(Self.grouped(causes))
     }
 
     /// Makes one incident from each finding and its alerts, preceded by one for each alert without a finding.
@@ -69,24 +72,22 @@ struct Incidents: Sendable {
             if let key = finding.alert, !seenKeys.insert(key).inserted { continue }
             var incident = Incident(finding)
             for alert in alerts where isSame(finding, alert) {
-                incident.severity = max(incident.severity, alert.severity)
-                incident.since = finding.since ?? alert.since
-                incident.onset = min(incident.onset ?? alert.since, alert.since)
-                incident.alert = alert.key
+                incident.merge(alert, into: finding)
                 unmatched.removeAll { $0 == alert }
             }
-
-            // A finding about failures explains the error rate. A leak has no example, because its runs succeed.
-            if let errorRate, let key = finding.alert, failures.contains(key.rule), finding.example != nil,
-                !isSilenced(key)
-            {
-                incident.severity = max(incident.severity, errorRate.severity)
-                incident.since = incident.since ?? errorRate.since
+            if let errorRate, explainsErrorRate(finding, isSilenced: isSilenced) {
+                incident.absorb(errorRate: errorRate)
                 unmatched.removeAll { $0 == errorRate }
             }
             incidents.append(incident)
         }
         return unmatched.map { Incident($0) } + incidents
+    }
+
+    /// Whether a finding names the culprit of failures. A leak has no example task, because its runs succeed.
+    private static func explainsErrorRate(_ finding: Finding, isSilenced: (AlertKey) -> Bool) -> Bool {
+        guard let key = finding.alert, failureRules.contains(key.rule) else { return false }
+        return finding.example != nil && !isSilenced(key)
     }
 
     private static func isConsequence(_ incident: Incident, ofAnyOf keys: Set<AlertKey>) -> Bool {
@@ -95,7 +96,7 @@ struct Incidents: Sendable {
     }
 
     /// Moves each symptom below the first cause that explains it.
-    private static func folded(_ sorted: [Incident]) -> [Incident] {
+    private static func nestingSymptoms(_ sorted: [Incident]) -> [Incident] {
         var all: [Incident] = []
         for incident in sorted {
             guard let index = all.firstIndex(where: incident.isExplained(by:)) else {
@@ -129,22 +130,19 @@ struct Incidents: Sendable {
 
     /// Whether a finding and an alert report the same problem.
     private static func isSame(_ finding: Finding, _ alert: FiringAlert) -> Bool {
-        if finding.alert == alert.key || finding.text == alert.text {
-            return true
-        }
-        guard alert.rule != DependencyRule.name, finding.fix == nil else { return false }
-        return finding.alert == nil && !alert.subject.isEmpty && finding.severity == alert.severity
-            && finding.text.contains(alert.subject)
+        if finding.alert == alert.key || finding.text == alert.text { return true }
+
+        // A finding without an alert of its own matches an equally severe alert whose subject it mentions.
+        guard finding.alert == nil, finding.fix == nil, alert.rule != DependencyRule.name else { return false }
+        return finding.severity == alert.severity && !alert.subject.isEmpty && finding.text.contains(alert.subject)
     }
 
     /// Merges one rule's lines for several subjects, at the position of the first.
     private static func grouped(_ all: [Incident]) -> [Incident] {
-        let mergeable = all.filter { $0.alert?.subject.isEmpty == false && $0.rank != .rootCause }
-        let groups = Dictionary(grouping: mergeable) { $0.alert?.rule }
+        let groups = Dictionary(grouping: all.filter(\.isGroupable)) { $0.alert?.rule }
         return all.compactMap { incident in
-            guard let rule = incident.alert?.rule, let group = groups[rule], group.count > 1,
-                group.contains(incident)
-            else { return incident }
+            guard let rule = incident.alert?.rule, let group = groups[rule] else { return incident }
+            guard group.count > 1, group.contains(incident) else { return incident }
             return group.first == incident ? summary(of: group, rule: rule) : nil
         }
     }
@@ -165,7 +163,8 @@ struct Incidents: Sendable {
             summary.text = messages == 0 ? "\(names) have no consumer." : "\(names) have \(waiting) but no consumer."
             summary.advice = "Start workers with chard worker -Q QUEUE."
         case DeadLettersRule.name:
-            summary.text = "\(names) have grown\(messages == 0 ? "" : " by \(waiting)") in the last ten minutes."
+            let growth = messages == 0 ? "" : " by \(waiting)"
+            summary.text = "\(names) have grown\(growth) in the last ten minutes."
         case WorkerLostRule.name:
             summary.text = "\(names) have stopped sending heartbeats."
         default:
@@ -200,16 +199,39 @@ extension Incidents.Incident {
         case other
     }
 
+    /// The seconds that checks may need to confirm a cause.
+    private static let confirmationSeconds = 30.0
+
+    /// Whether the incident may be merged with those of the same rule for other subjects.
+    fileprivate var isGroupable: Bool {
+        guard let alert else { return false }
+        return !alert.subject.isEmpty && rank != .rootCause
+    }
+
+    /// Adds an alert that reports the same problem as `finding`, from which this incident was made.
+    fileprivate mutating func merge(_ firing: FiringAlert, into finding: Finding) {
+        severity = max(severity, firing.severity)
+        since = finding.since ?? firing.since
+        onset = min(onset ?? firing.since, firing.since)
+        alert = firing.key
+    }
+
+    /// Takes the place of the `error-rate` alert, whose failures this incident explains.
+    fileprivate mutating func absorb(errorRate: FiringAlert) {
+        severity = max(severity, errorRate.severity)
+        since = since ?? errorRate.since
+    }
+
     fileprivate func isExplained(by cause: Self) -> Bool {
         guard let alert, cause.explains.contains(alert.rule), !predates(cause) else { return false }
         return cause.queues.isEmpty || alert.subject.isEmpty || cause.queues.contains(alert.subject)
     }
 
-    /// Whether this incident began too early to be an effect. Checks need up to half a minute to confirm a cause.
+    /// Whether this incident began too early to be an effect.
     private func predates(_ cause: Self) -> Bool {
         // A stall is reported only after it has lasted for a while.
         guard let onset, let began = cause.onset, cause.alert?.rule != NoProgressRule.name else { return false }
-        return onset < began - 30
+        return onset < began - Self.confirmationSeconds
     }
 
     fileprivate var rank: Rank {

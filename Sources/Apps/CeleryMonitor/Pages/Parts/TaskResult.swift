@@ -12,6 +12,9 @@ struct TaskResult: Sendable {
     var resultNote: String?
     var downloadPath: String?
 
+    /// A larger result can be downloaded, even if the page shows all of it.
+    private static let maxBytesWithoutDownload = 1024
+
     /// Returns nil if there is nothing to show.
     init?(_ task: TaskRecord, _ lookup: ResultLookup, _ redaction: Redaction) {
         let meta = lookup.meta.flatMap { task.state == "SUCCESS" && $0.status == .success ? $0 : nil }
@@ -37,8 +40,8 @@ struct TaskResult: Sendable {
         resultText = resultValues == nil ? PythonRepr.repr(value) : nil
 
         let size = JSONWriter.bytes(value).count
-        let isPartial = resultValues?.isPartial == true
-        if isPartial || size > 1024 { downloadPath = "/tasks/\(Format.path(taskID))/result" }
+        let isPartial = resultValues?.isPartial ?? false
+        if isPartial || size > Self.maxBytesWithoutDownload { downloadPath = "/tasks/\(Format.path(taskID))/result" }
         guard isPartial else { return }
         resultNote =
             "The page shows up to \(KeyValues.maxPairs) values of \(Format.count(KeyValues.maxValueLength)) "
