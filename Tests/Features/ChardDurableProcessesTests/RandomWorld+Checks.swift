@@ -38,7 +38,7 @@ extension RandomWorld {
         guard let process = processes[id], process.state.status == .completed else { return [] }
         let state = process.state
         let jobs =
-            process.definition.steps.filter(\.canBeUndone).flatMap { state.jobs(of: $0.name) } + state.formerJobs.all
+            process.definition.steps.filter(\.canBeUndone).flatMap { state.jobs(of: $0.name) } + state.formerJobs.keys
         return jobs.filter { state[$0].status == .done }.reduce(into: []) { found, job in
             guard let result = state[job].result.stringValue else { return }
             found.formUnion(process.definition[job.step]?.isProcess == true ? effects(of: result) : [result])

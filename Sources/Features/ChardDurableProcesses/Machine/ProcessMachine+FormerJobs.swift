@@ -4,11 +4,11 @@ import OrderedCollections
 /// Effects outside the steps' current results: attempts in doubt, late successes and earlier rounds.
 extension ProcessMachine {
     /// Whether a former job must be compensated or decided before the process may end.
-    var hasPendingFormerJobs: Bool { state.formerJobs.hasCurrent { $0.fate != .kept } }
+    var hasPendingFormerJobs: Bool { state.formerJobs.hasActive { $0.fate != .kept } }
 
     /// Whether an earlier attempt of the job is being compensated, or is about to be.
     func isCompensatingFormerJob(of job: Job) -> Bool {
-        state.formerJobs.hasCurrent { $0.job == job && $0.fate == .unwanted }
+        state.formerJobs.hasActive { $0.job == job && $0.fate == .unwanted }
     }
 
     // MARK: Keeping what a compensation needs
@@ -16,7 +16,7 @@ extension ProcessMachine {
     /// Records the values that the compensations of these steps refer to, before those values change.
     mutating func pin(_ names: [String]) {
         let chosen = Set(names)
-        let formerJobs = state.formerJobs.current.filter { chosen.contains($0.step) }
+        let formerJobs = state.formerJobs.activeKeys.filter { chosen.contains($0.step) }
         for job in names.flatMap(state.jobs) + formerJobs {
             let jobState = state[job]
             let mayBeCompensated = jobState.needsUndoing || jobState.status == .running
@@ -49,7 +49,7 @@ extension ProcessMachine {
     /// Decides about late successes, and compensates the former jobs that are not wanted.
     mutating func advanceFormerJobs() {
         guard hasPendingFormerJobs else { return }
-        for job in state.formerJobs.current {
+        for job in state.formerJobs.activeKeys {
             if fate(of: job) == .undecided { decideFate(of: job) }
             switch fate(of: job) {
             case .unwanted: sendUndo(job)
@@ -89,7 +89,7 @@ extension ProcessMachine {
 
     /// The successes of a job that are to stay in effect: its own, and those of its kept former jobs.
     private func wantedSuccesses(of job: Job) -> [Job] {
-        let kept = state.formerJobs.all.filter { $0.step == job.step && $0.item == job.item && fate(of: $0) == .kept }
+        let kept = state.formerJobs.keys.filter { $0.step == job.step && $0.item == job.item && fate(of: $0) == .kept }
         return state[job].status == .done ? [job] + kept : kept
     }
 

@@ -42,7 +42,7 @@ extension ProcessMachine {
         action: String,
         by actor: String
     ) -> Bool {
-        let held = state.formerJobs.current.filter { $0.step == name && self.fate(of: $0) == .held }
+        let held = state.formerJobs.activeKeys.filter { $0.step == name && self.fate(of: $0) == .held }
         guard !held.isEmpty, !state.isBeingCompensated else { return false }
         note(action, by: actor)
         for job in held { record(ProcessEvent(.released, job, text: fate.rawValue)) }
@@ -79,7 +79,7 @@ extension ProcessMachine {
         by actor: String,
         verb: String
     ) throws(ProcessRefusal) -> Bool {
-        let jobs = state.jobs(of: step.name) + state.formerJobs.current.filter { $0.step == step.name }
+        let jobs = state.jobs(of: step.name) + state.formerJobs.activeKeys.filter { $0.step == step.name }
         var compensating = jobs.filter { state[$0].isBeingCompensated }
         // If the command can apply to the step itself, it affects only compensations that are stuck.
         if !state.isBeingCompensated, state.status == .stuck || obstacleToIntervening(in: step) == nil {

@@ -11,7 +11,7 @@ extension ProcessMachine {
             replaceList(of: step, with: values)
         }
         // The step begins once the items that were removed from the list are compensated.
-        let isCompensatingItems = state.formerJobs.hasCurrent { $0.job.step == step.name && $0.fate == .unwanted }
+        let isCompensatingItems = state.formerJobs.hasActive { $0.job.step == step.name && $0.fate == .unwanted }
         guard !isCompensatingItems else { return }
 
         if values.isEmpty { return succeed(job, []) }

@@ -80,7 +80,7 @@ extension ProcessMachine {
         guard let step = definition[attempt.job.step], step.isProcess else { return }
 
         // The subprocess has compensated itself. If it never started, it cannot reply to a request to do so.
-        for job in [attempt.job] + state.formerJobs.current {
+        for job in [attempt.job] + state.formerJobs.activeKeys {
             let jobState = state[job]
             let awaitsSubprocess = jobState.status == .undoing && (step.undo == nil || jobState.isHalfUndone)
             if jobState.call == call, awaitsSubprocess { markUndone(job) }

@@ -39,7 +39,7 @@ extension ProcessMachine {
 
     /// Why a step cannot become `new`, or be dropped if that is nil.
     private func obstacle(toReplacing step: StepDefinition, with new: StepDefinition?) -> String? {
-        let formerJobs = state.formerJobs.all.filter { $0.step == step.name }
+        let formerJobs = state.formerJobs.keys.filter { $0.step == step.name }
         let jobs = (state.jobs(of: step.name) + formerJobs).map { state[$0] }
         let isRunning = state[Job(step.name)].status == .running || jobs.contains { $0.status == .running }
         if new == nil, isRunning { return "step \(step.name) is running, so the new version must keep it and its type" }

@@ -15,7 +15,7 @@ extension ProcessMachine {
         if input != nil, !acceptsInput {
             throw refusal("the input can be changed only when the process has failed, or is stuck on a step")
         }
-        if !state.isBeingCompensated, let held = state.formerJobs.current.first(where: { fate(of: $0) == .held }) {
+        if !state.isBeingCompensated, let held = state.formerJobs.activeKeys.first(where: { fate(of: $0) == .held }) {
             throw refusal(explanation(ofHeld: held))
         }
         if isCompensating { return try retryNow(name, by: actor) }
@@ -84,7 +84,7 @@ extension ProcessMachine {
         storeMissingLists()
 
         if let correction { record(ProcessEvent(.corrected, value: .map(correction.input))) }
-        for job in state.formerJobs.current where state[job].status == .undoResting {
+        for job in state.formerJobs.activeKeys where state[job].status == .undoResting {
             record(ProcessEvent(.hastened, job))
         }
         for step in definition.steps where repeated.contains(step.name) && state.steps[step.name] != nil {
@@ -125,7 +125,7 @@ extension ProcessMachine {
 
     /// The jobs that wait for a retry or for their next round, in one step or, if `name` is nil, in all steps.
     private func delayedJobs(in name: String?) -> [Job] {
-        let jobs = state.steps.keys.flatMap(state.jobs) + state.formerJobs.current
+        let jobs = state.steps.keys.flatMap(state.jobs) + state.formerJobs.activeKeys
         return jobs.filter { job in
             if let name, name != job.step { return false }
             return !state[job].isActive && state[job].due != nil

@@ -23,7 +23,7 @@ extension ProcessMachine {
 
     /// The jobs whose timeout, timer or retry is due by `time`.
     private func dueJobs(until time: Int) -> [Job] {
-        var jobs = state.formerJobs.current.filter { state[$0].isDue(by: time) }
+        var jobs = state.formerJobs.activeKeys.filter { state[$0].isDue(by: time) }
         for (name, step) in state.steps {
             if step.job.isDue(by: time) { jobs.append(Job(name)) }
             let items = step.items.search { min($0.timeout, $0.restart) <= time }

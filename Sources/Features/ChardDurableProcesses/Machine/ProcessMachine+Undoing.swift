@@ -72,7 +72,7 @@ extension ProcessMachine {
     /// The job whose compensation timed out in this call. A compensation that is slower than its timeout, or waits in a
     /// long queue, still counts.
     func job(ofLapsedUndo call: Int) -> Job? {
-        var jobs = state.formerJobs.current
+        var jobs = state.formerJobs.activeKeys
         if state.isBeingCompensated, let next = nextToCompensate() { jobs.append(next) }
         return jobs.first { state[$0].lapsedUndos.contains(call) }
     }
@@ -142,7 +142,7 @@ extension ProcessMachine {
 
     /// The job to compensate next, which is normally the one that ended last.
     private func nextToCompensate() -> Job? {
-        var jobs = state.formerJobs.current
+        var jobs = state.formerJobs.activeKeys
         if let dormant = state.formerJobs.lastDormant { jobs.append(dormant) }
         for step in definition.steps where step.canBeUndone {
             guard let stepState = state.steps[step.name] else { continue }

@@ -18,7 +18,7 @@ package struct AwaitedCall: Sendable, Hashable {
 extension ProcessState {
     /// The calls of all steps, items and former jobs whose reports the process is waiting for.
     package func awaitedCalls(_ definition: ProcessDefinition) -> [AwaitedCall] {
-        let allJobs = steps.keys.flatMap(jobs(of:)) + formerJobs.current
+        let allJobs = steps.keys.flatMap(jobs(of:)) + formerJobs.activeKeys
         return allJobs.compactMap { job -> AwaitedCall? in
             let jobState = self[job]
             guard let call = jobState.awaitedCall, let step = definition[job.step], step.isCall else { return nil }

@@ -1,17 +1,25 @@
-/// The former jobs of a process, by a number that no call has.
+/// The table of a process's former jobs: attempts in doubt, late successes, and earlier rounds of a loop.
 ///
-/// A loop leaves one behind in each round. Those are dormant until the process is compensated, and are stored in
-/// pages, so that a transition neither reads nor copies them.
+/// Each is stored under a serial number, which is `Job.former` in its key.
+///
+/// A former job is *active* while it may still need a timer, a report or a compensation. It is *dormant* if nothing can
+/// happen to it before the whole process is compensated. A long loop leaves a dormant job in each round, so those are
+/// kept apart in pages, and a transition neither reads nor copies them.
 package struct FormerJobs: Sendable, Hashable {
     private static let pageSize = 64
 
     private struct Page: Sendable, Hashable {
-        var entries: [Int: FormerJob] = [:]
-        /// The highest rank among the entries.
-        var topRank = 0
+        private(set) var entries: [Int: FormerJob] = [:]
+        /// The highest rank among the entries. It is cached so that `lastDormant` need not read every page's entries.
+        private(set) var topRank = 0
+
+        mutating func set(_ job: FormerJob?, at number: Int) {
+            entries[number] = job
+            topRank = entries.values.reduce(0) { max($0, $1.state.rank) }
+        }
     }
 
-    /// The former jobs that are not dormant, by number.
+    /// The active jobs, by number.
     private var active: [Int: FormerJob] = [:]
     /// The pages of dormant jobs, by page number.
     private var dormant: [Int: Page] = [:]
@@ -20,43 +28,55 @@ package struct FormerJobs: Sendable, Hashable {
     subscript(number: Int) -> FormerJob? {
         get { active[number] ?? dormant[number / Self.pageSize]?.entries[number] }
         set {
-            if self[number] != nil { count -= 1 }
-            if newValue != nil { count += 1 }
-
-            let isDormant = newValue?.isDormant == true
-            active[number] = isDormant ? nil : newValue
-
-            let pageNumber = number / Self.pageSize
-            var page = dormant[pageNumber] ?? Page()
-            guard isDormant || page.entries[number] != nil else { return }
-            page.entries[number] = isDormant ? newValue : nil
-            page.topRank = page.entries.values.reduce(0) { max($0, $1.state.rank) }
-            dormant[pageNumber] = page.entries.isEmpty ? nil : page
+            remove(number)
+            if let newValue { insert(newValue, at: number) }
         }
     }
 
+    private mutating func insert(_ job: FormerJob, at number: Int) {
+        count += 1
+        if job.isDormant {
+            dormant[number / Self.pageSize, default: Page()].set(job, at: number)
+        } else {
+            active[number] = job
+        }
+    }
+
+    private mutating func remove(_ number: Int) {
+        guard self[number] != nil else { return }
+        count -= 1
+        guard active.removeValue(forKey: number) == nil else { return }
+
+        let pageNumber = number / Self.pageSize
+        guard var page = dormant[pageNumber] else { return }
+        page.set(nil, at: number)
+        dormant[pageNumber] = page.entries.isEmpty ? nil : page
+    }
+
+    private var allEntries: [(key: Int, value: FormerJob)] { Array(active) + dormant.values.flatMap(\.entries) }
+
     /// All former jobs. Like the other lists of this type, it is in the order of their numbers.
-    package var values: [FormerJob] { all.compactMap(\.former).compactMap { self[$0] } }
+    package var values: [FormerJob] { allEntries.sorted { $0.key < $1.key }.map(\.value) }
 
     /// The keys with which ``ProcessState`` finds all former jobs.
-    var all: [Job] { Self.jobs(Array(active) + dormant.values.flatMap(\.entries)) }
+    var keys: [Job] { Self.keys(of: allEntries) }
 
-    /// The keys of the former jobs that are not dormant.
-    var current: [Job] { active.isEmpty ? [] : Self.jobs(active) }
+    /// The keys of the active former jobs.
+    var activeKeys: [Job] { active.isEmpty ? [] : Self.keys(of: active) }
 
     /// The dormant job that ended last.
     var lastDormant: Job? {
         guard let page = dormant.values.max(by: { $0.topRank < $1.topRank }) else { return nil }
-        return Self.jobs(page.entries.filter { $0.value.state.rank == page.topRank }).first
+        return Self.keys(of: page.entries.filter { $0.value.state.rank == page.topRank }).first
     }
 
-    /// Whether a former job that is not dormant matches.
-    func hasCurrent(where matches: (FormerJob) -> Bool) -> Bool { active.values.contains(where: matches) }
+    /// Whether any active former job matches.
+    func hasActive(where matches: (FormerJob) -> Bool) -> Bool { active.values.contains(where: matches) }
 
     /// The earliest timeout or retry of a compensation, or `Int.max` if there is none.
     var due: Int { active.values.reduce(.max) { min($0, $1.state.due ?? .max) } }
 
-    private static func jobs(_ entries: some Sequence<(key: Int, value: FormerJob)>) -> [Job] {
+    private static func keys(of entries: some Sequence<(key: Int, value: FormerJob)>) -> [Job] {
         entries.sorted { $0.key < $1.key }.map { number, former in
             Job(former.job.step, item: former.job.item, former: number)
         }

@@ -85,7 +85,7 @@ extension ProcessState {
 extension FormerJobs {
     /// Each former job as `[number, job, fate, state]`.
     fileprivate var rows: [CeleryValue] {
-        zip(all, values).map { key, former in
+        zip(keys, values).map { key, former in
             [.int(key.former ?? 0), former.job.json, .string(former.fate.rawValue), former.state.json]
         }
     }

@@ -120,12 +120,12 @@ package struct ProcessState: Sendable, Hashable {
             let items = step.items.search(limit: 1) { $0.firstCall <= call && call <= $0.lastCall }
             if let item = items.first { return Job(name, item: item) }
         }
-        return formerJobs.current.first { self[$0].awaitedCall == call }
+        return formerJobs.activeKeys.first { self[$0].awaitedCall == call }
     }
 
     /// The calls without a report. For those that are late, the process has stopped waiting.
     package var openCalls: [(call: Int, isLate: Bool)] {
-        let jobs = steps.keys.flatMap(jobs(of:)) + formerJobs.current
+        let jobs = steps.keys.flatMap(jobs(of:)) + formerJobs.activeKeys
         let awaited = jobs.compactMap { self[$0].awaitedCall }
         let inDoubt = unsettled.all.filter(\.attempt.isInDoubt).map(\.call)
         return awaited.map { (call: $0, isLate: false) } + inDoubt.map { (call: $0, isLate: true) }

@@ -41,8 +41,8 @@ final class SchedulerDriver: Sendable {
             broker.inBackground(clock) { [self] in
                 lines.add(.fetched(fetch, await lines.result(of: fetch)), to: pool.lanes[fetch.key.lane])
             }
-        case .count(let fetch, let strangers):
-            broker.inBackground(clock) { await self.reportIfEmpty(fetch, strangers: strangers) }
+        case .countHoldingQueue(let fetch, let foreignFetches):
+            broker.inBackground(clock) { await self.reportIfEmpty(fetch, foreignFetches: foreignFetches) }
         case .close(let key, let holdingQueue, let isShared):
             lines.listing.keep(newest: 0, of: key)
             broker.inBackground(clock) { await self.close(key, holdingQueue: holdingQueue, isShared: isShared) }
@@ -83,11 +83,10 @@ final class SchedulerDriver: Sendable {
     }
 
     /// Reports a line as empty if it has fetched more messages of other lines in a row than its holding queue has.
-    private func reportIfEmpty(_ fetch: Scheduler.Fetch, strangers: Int) async {
+    private func reportIfEmpty(_ fetch: Scheduler.Fetch, foreignFetches: Int) async {
         let queue = pool.lanes[fetch.key.lane].queue.name
-        guard let count = try? await flow.holdingQueues.count(fetch.holdingQueue, of: queue), strangers > count else {
-            return
-        }
+        guard let count = try? await flow.holdingQueues.count(fetch.holdingQueue, of: queue) else { return }
+        guard foreignFetches > count else { return }
         pool.runners.send(.emptied(fetch))
     }
 

@@ -85,7 +85,7 @@ struct WaitingLines: Sendable {
             entry.message = try? pool.context.decode(Delivery(entry, lane: lane))
             if let id = entry.message?.id { listing.remove(id) }
             let line = entry.message?.header(ParkedMessage.lineHeader)?.stringValue
-            guard line == fetch.key.line.text else { return .message(entry, isStranger: true) }
+            guard line == fetch.key.line.text else { return .message(entry, isOfOtherLine: true) }
             return .message(entry, weight: entry.message.flatMap { weight(of: fetch.key, task: $0.task) })
         }
     }

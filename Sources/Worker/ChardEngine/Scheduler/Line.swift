@@ -73,7 +73,7 @@ struct Line {
     /// How many fetches for later turns are under way.
     var fetchesAhead = 0
     /// How many messages of other lines were fetched in a row. Lines share holding queues if there are many.
-    var strangers = 0
+    var foreignFetches = 0
     /// Until this time, the store may still list the line although it is empty.
     var emptyUntil = MonotonicTime(nanoseconds: 0)
     /// Whether the last message that started was from `held`.

@@ -61,8 +61,8 @@ extension Scheduler {
         case park([Entry], LineKey)
         case requeue([Entry], lane: Int)
         case fetchAhead(Fetch)
-        /// Count the holding queue, and send `emptied` if it has fewer messages than `strangers`.
-        case count(Fetch, strangers: Int)
+        /// Count the holding queue, and send `emptied` if it has fewer messages than `foreignFetches`.
+        case countHoldingQueue(Fetch, foreignFetches: Int)
         /// The line's holding queue can go to another line.
         case close(LineKey, holdingQueue: Int, isShared: Bool)
         /// Free a concurrency slot in the store.
@@ -121,7 +121,7 @@ extension Scheduler {
     enum FetchResult {
         /// A message was fetched. It is a stranger if it belongs to another line. Of its needs, only the weight is
         /// known yet.
-        case message(Entry, isStranger: Bool = false, weight: Double? = nil)
+        case message(Entry, isOfOtherLine: Bool = false, weight: Double? = nil)
         case nothing
         case unavailable
     }

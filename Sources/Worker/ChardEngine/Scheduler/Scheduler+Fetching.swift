@@ -12,7 +12,7 @@ extension Scheduler {
     private static let maxHoldTime = Duration.seconds(600)
 
     /// Records that another worker has parked messages of a line.
-    mutating func found(_ key: LineKey, in holdingQueue: Int) {
+    mutating func markParked(_ key: LineKey, in holdingQueue: Int) {
         guard lines[key]?.holdingQueue == nil, !facts(of: key.lane).isOrdered else { return }
         var line = take(key)
         line.holdingQueue = holdingQueue
@@ -21,37 +21,62 @@ extension Scheduler {
 
     /// Handles the result of a fetch, and starts the message unless it was fetched ahead.
     mutating func receive(_ result: FetchResult, of fetch: Fetch) {
-        if case .nothing = result { emptied(fetch, isShared: false) }
+        switch result {
+        case .message(let entry, let isOfOtherLine, let weight):
+            var line = takeLine(after: fetch)
+            line.weight = weight ?? line.weight
+            append(entry, from: fetch.holdingQueue, to: &line)
+            countSharedQueueIfNeeded(after: fetch, isOfOtherLine: isOfOtherLine, line: &line)
+            finish(fetch, line: line)
+        case .nothing:
+            markEmpty(fetch, isShared: false)
+            finish(fetch, line: takeLine(after: fetch))
+        case .unavailable:
+            var line = takeLine(after: fetch)
+            line.retryAt = now.advanced(by: Self.fetchRetryDelay)
+            finish(fetch, line: line)
+        }
+    }
+
+    /// Takes the fetch's line out of the scheduler's table, and records that the fetch has ended.
+    private mutating func takeLine(after fetch: Fetch) -> Line {
         var line = take(fetch.key)
         if fetch.isAhead { line.fetchesAhead -= 1 }
+        return line
+    }
 
-        switch result {
-        case .message(var entry, let isStranger, let weight):
-            line.weight = weight ?? line.weight
-            entry.number = dispatch.nextNumber(lane: fetch.key.lane)
-            entry.holdingQueue = Int32(clamping: fetch.holdingQueue)
-            line.fetched.append(entry)
-            line.source = fetch.holdingQueue
-            line.rank = facts(of: fetch.key.lane).scale?.rank(entry.batch, entry.index)
-            line.strangers = isStranger ? line.strangers + 1 : 0
-            // The line is empty once it has seen all of a shared holding queue. The queue is counted after 1, 2, 4…
-            // strangers.
-            if line.strangers.nonzeroBitCount == 1 { actions.append(.count(fetch, strangers: line.strangers)) }
-        case .nothing: break
-        case .unavailable: line.retryAt = now.advanced(by: Self.fetchRetryDelay)
-        }
+    /// Starts the line's first fetched message if a turn has waited for this fetch, and puts the line back.
+    private mutating func finish(_ fetch: Fetch, line: consuming Line) {
         if !fetch.isAhead, !line.fetched.isEmpty { startFirst(&line) }
         settle(line)
     }
 
+    private mutating func append(_ entry: consuming Entry, from holdingQueue: Int, to line: inout Line) {
+        entry.number = dispatch.nextNumber(lane: line.key.lane)
+        entry.holdingQueue = Int32(clamping: holdingQueue)
+        line.rank = facts(of: line.key.lane).scale?.rank(entry.batch, entry.index)
+        line.source = holdingQueue
+        line.fetched.append(entry)
+    }
+
+    /// Finds out when a line has no messages left in a holding queue that it shares with other lines.
+    ///
+    /// Such a queue may never be empty. The line is empty once it has fetched more messages of other lines in a row
+    /// than the queue holds. Asking for the queue's length costs a round trip, so it is done after 1, 2, 4, 8… of them.
+    private mutating func countSharedQueueIfNeeded(after fetch: Fetch, isOfOtherLine: Bool, line: inout Line) {
+        line.foreignFetches = isOfOtherLine ? line.foreignFetches + 1 : 0
+        let isPowerOfTwo = line.foreignFetches.nonzeroBitCount == 1
+        if isPowerOfTwo { actions.append(.countHoldingQueue(fetch, foreignFetches: line.foreignFetches)) }
+    }
+
     /// Records that a line has no parked messages left, unless more have arrived since the fetch began.
-    mutating func emptied(_ fetch: Fetch, isShared: Bool) {
+    mutating func markEmpty(_ fetch: Fetch, isShared: Bool) {
         guard lines[fetch.key]?.arrivals == fetch.arrivals else { return }
         guard lines[fetch.key]?.holdingQueue == fetch.holdingQueue else { return }
 
         var line = take(fetch.key)
         line.holdingQueue = nil
-        line.strangers = 0
+        line.foreignFetches = 0
         line.emptyUntil = now.advanced(by: HoldLimits.openAfterArrival)
         // The holding queue stays open while this worker has one of its messages, which returns there if the worker
         // dies.

@@ -165,7 +165,7 @@ extension Scheduler {
         update(slot.line) { $0.tokens.remove(slot.token) }
         reopen(slot.line)
         let key = LineKey(lane: queueIndex, line: slot.line)
-        if let holdingQueue, now >= lines[key]?.emptyUntil ?? now { found(key, in: holdingQueue) }
+        if let holdingQueue, now >= lines[key]?.emptyUntil ?? now { markParked(key, in: holdingQueue) }
     }
 
     mutating func freeSpares(of name: FlowLine, where isUnwanted: (Holds.Slot) -> Bool = { _ in true }) {

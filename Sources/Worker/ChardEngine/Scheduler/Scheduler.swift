@@ -82,7 +82,7 @@ struct Scheduler {
             putBack(entry, key, isFetched: isFetched, refusal)
         case .found(let key, let holdingQueue, let facts):
             queues[key.lane, default: QueueState()].facts = facts
-            found(key, in: holdingQueue)
+            markParked(key, in: holdingQueue)
         case .slotTaken(let turn): begin(turn)
         case .queueClosed(let turn): closeQueue(of: turn)
         case .granted(let request, let slot): grant(request, slot)
@@ -96,7 +96,7 @@ struct Scheduler {
         case .refunded(let resource): reopen(resource)
         case .parked(let key, let count, let holdingQueue): parked(key, count: count, in: holdingQueue)
         case .parkingFailed(let key, let entries): keepInMemory(entries, key)
-        case .emptied(let fetch): emptied(fetch, isShared: true)
+        case .emptied(let fetch): markEmpty(fetch, isShared: true)
         case .rulesChanged(let queues): changeRules(of: queues)
         case .reconsider(let queueIndex): returnHeld(lane: queueIndex)
         case .queueOpened(let queueIndex): openQueue(queueIndex)

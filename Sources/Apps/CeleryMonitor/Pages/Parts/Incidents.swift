@@ -72,7 +72,7 @@ struct Incidents: Sendable {
             if let key = finding.alert, !seenKeys.insert(key).inserted { continue }
             var incident = Incident(finding)
             for alert in alerts where isSame(finding, alert) {
-                incident.merge(alert, into: finding)
+                incident.merge(alert, for: finding)
                 unmatched.removeAll { $0 == alert }
             }
             if let errorRate, explainsErrorRate(finding, isSilenced: isSilenced) {
