@@ -209,7 +209,7 @@ extension Incidents.Incident {
     }
 
     /// Adds an alert that reports the same problem as `finding`, from which this incident was made.
-    fileprivate mutating func merge(_ firing: FiringAlert, into finding: Finding) {
+    fileprivate mutating func merge(_ firing: FiringAlert, for finding: Finding) {
         severity = max(severity, firing.severity)
         since = finding.since ?? firing.since
         onset = min(onset ?? firing.since, firing.since)
