@@ -155,7 +155,7 @@ struct SchedulerTable {
         case .wake(let time):
             timer = time
             return nil
-        case .screen, .turnAway, .fetchAhead, .count, .changeHeld: return nil
+        case .screen, .turnAway, .fetchAhead, .countHoldingQueue, .changeHeld: return nil
         }
     }
 }
