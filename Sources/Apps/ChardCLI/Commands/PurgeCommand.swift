@@ -8,9 +8,9 @@ struct PurgeCommand: AsyncParsableCommand {
         commandName: "purge",
         abstract: "Delete all queued messages. This cannot be undone.",
         discussion: """
-            Tasks that wait for a rate limit, a concurrency limit or a pause are also deleted. Delayed tasks \
-            (countdown, eta, retries) are kept unless you pass --delayed. If a queue passed to -Q does not exist, the command fails and deletes \
-            nothing.
+            Parked tasks, which wait for a limit, a throttle, their fair share or a pause, are also deleted. Delayed \
+            tasks (countdown, eta, retries) are kept unless you pass --delayed. If a queue passed to -Q does not \
+            exist, the command fails and deletes nothing.
 
             EXAMPLES:
               chard -A shop purge -Q emails
