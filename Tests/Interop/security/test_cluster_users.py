@@ -66,8 +66,10 @@ class Site:
         return {**servers, "CELERY_RESULT_BACKEND": self.url(user)}
 
     def config(self):
-        (self.folder / "queues.yaml").write_text(yaml.safe_dump(self.settings, sort_keys=False))
-        return self.folder / "queues.yaml"
+        # The program that started last may be reading the file, so it must never be empty.
+        draft = self.folder / "queues.yaml.new"
+        draft.write_text(yaml.safe_dump(self.settings, sort_keys=False))
+        return draft.replace(self.folder / "queues.yaml")
 
     def start(self, user, command):
         words = [CHARD, command, "--config", str(self.config()), "-l", "info"]
