@@ -50,7 +50,7 @@ final class WorkerShutdown: Sendable {
         core.background.add { await self.returnWaitingTasks() }
 
         // Another worker continues the tasks with leases, so they stop now.
-        for run in core.runs.running.all where run.holdsLease { run.stop(.shutdown) }
+        for run in core.runs.running.all where run.hasLease { run.stop(.shutdown) }
         if await !waitForRunningTasks() { await interruptRunningTasks() }
         await waitForSettlement()
 
@@ -107,7 +107,7 @@ final class WorkerShutdown: Sendable {
         await core.killPythonTasks()
         core.settlement.handBackLeases()
         await core.settlement.abandonRuns()
-        await changes.wait(atMost: Timeout.leaseRelease) { !running.all.contains(where: \.holdsLease) }
+        await changes.wait(atMost: Timeout.leaseRelease) { !running.all.contains(where: \.hasLease) }
     }
 
     // MARK: Connections
@@ -164,8 +164,4 @@ final class WorkerShutdown: Sendable {
         guard !isDone, core.broker.connection.isConnected else { return }
         await changes.wait(atMost: remaining) { hasReturnedTasks.load(ordering: .acquiring) || isCold }
     }
-}
-
-extension TaskRun {
-    fileprivate var holdsLease: Bool { delivery.hold?.isHeld ?? false }
 }

@@ -100,7 +100,7 @@ extension Settlement {
 
 extension TaskRun {
     /// Whether the run holds a lease, so that it does not depend on its message.
-    fileprivate var hasLease: Bool { delivery.hold?.isHeld ?? false }
+    package var hasLease: Bool { delivery.hold?.isHeld ?? false }
 
     /// Marks the stack as being read, by storing an empty one. Returns false if an earlier check has done so.
     fileprivate func beginReadingStackAtLimit() -> Bool {
