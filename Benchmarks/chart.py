@@ -12,7 +12,11 @@ from pathlib import Path
 from statistics import median
 
 #: The cases of python_apps.py that get a panel, with its title.
-PANELS = {"no-op": "No-op task (worker overhead only)", "10 ms body": "Task that uses 10 ms of CPU"}
+PANELS = {
+    "10 ms body": "Task that uses 10 ms of CPU, default settings",
+    "no-op": "No-op task, default settings",
+    "no-op, prefetch 1,000": "No-op task, prefetch of 1,000",
+}
 NAMES = {"chard": "Chard", "celery": "Celery", "dramatiq": "Dramatiq"}
 WIDTH = 640
 MARGIN = 16

@@ -1,6 +1,7 @@
 """The app that python_apps.py and python_memory.py run under both workers.
 
-With BENCH_DJANGO it is a Django project's.
+With BENCH_DJANGO it is a Django project's. With BENCH_PREFETCH_MULTIPLIER it also acknowledges late, as its peers do.
+Otherwise it has Celery's default settings.
 """
 
 import asyncio
@@ -13,12 +14,9 @@ if os.environ.get("BENCH_DJANGO"):
     os.environ["DJANGO_SETTINGS_MODULE"] = "python_app_django"
 
 app = Celery("bench", broker=os.environ["CELERY_BROKER_URL"], backend=os.environ["CELERY_RESULT_BACKEND"])
-app.conf.update(
-    task_default_queue=os.environ["BENCH_QUEUE"],
-    task_acks_late=True,
-    worker_prefetch_multiplier=int(os.environ["BENCH_PREFETCH_MULTIPLIER"]),
-    broker_connection_retry_on_startup=True,
-)
+app.conf.update(task_default_queue=os.environ["BENCH_QUEUE"], broker_connection_retry_on_startup=True)
+if multiplier := os.environ.get("BENCH_PREFETCH_MULTIPLIER"):
+    app.conf.update(task_acks_late=True, worker_prefetch_multiplier=int(multiplier))
 
 
 @app.task(name="python.add")

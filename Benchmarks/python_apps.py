@@ -1,7 +1,7 @@
 """One Python app under the wheel's `chard -A` and under `celery worker`, beside taskiq and Dramatiq.
 
-All have two processes that run tasks, a prefetch of 1000 in all, late acknowledgement and results in Redis, except
-where a row says otherwise. CPU time is that of all processes of a worker.
+All have two processes that run tasks, and store results in Redis. Beside taskiq and Dramatiq, all prefetch 1000 tasks
+and acknowledge late. The other rows have Celery's default settings. CPU time is that of all processes of a worker.
 """
 
 import argparse
@@ -19,11 +19,12 @@ from workers import Running, Worker, running
 
 QUEUE = "bench-classic"
 #: Title, whether it is the Django app, the prefetch multiplier, and the seconds of CPU in the task's body.
+#: A case without a multiplier has the default settings.
 CASES = [
-    ("no-op", False, 500, 0.0),
-    ("no-op, Django", True, 500, 0.0),
-    ("no-op, default prefetch", False, 4, 0.0),
-    ("10 ms body", False, 500, 0.01),
+    ("no-op, prefetch 1,000", False, 500, 0.0),
+    ("no-op", False, None, 0.0),
+    ("no-op, Django", True, None, 0.0),
+    ("10 ms body", False, None, 0.01),
 ]
 
 
@@ -40,13 +41,13 @@ class LateObserver(Observer):
 class AppWorker(Worker):
     observer = LateObserver
 
-    def __init__(self, name: str, django: bool, multiplier: int, body: float = 0, children: int = 2) -> None:
+    def __init__(self, name: str, django: bool, multiplier: int | None, body: float = 0, children: int = 2) -> None:
         self.name = name
         self.title = name.capitalize()
         self.body = body
         self.children = children
         self.program = installed.celery() if name == "celery" else installed.chard()
-        self.variables = [f"BENCH_DJANGO={'1' if django else ''}", f"BENCH_PREFETCH_MULTIPLIER={multiplier}"]
+        self.variables = [f"BENCH_DJANGO={'1' if django else ''}", f"BENCH_PREFETCH_MULTIPLIER={multiplier or ''}"]
 
     def fill(self, servers: Servers, queue: str, type: str, tasks: int) -> TaskIDs:
         task = ["python.burn", "-a", f"[{self.body}]"] if self.body else ["python.add"]

@@ -39,7 +39,6 @@ def working(rig: Rig, program: Path, django: bool, children: int) -> Iterator[in
         "CELERY_RESULT_BACKEND": f"{rig.url}/1",
         "BENCH_QUEUE": QUEUE,
         "BENCH_DJANGO": "1" if django else "",
-        "BENCH_PREFETCH_MULTIPLIER": "4",
         "PYTHONPATH": str(HERE),
         "PYTHONDONTWRITEBYTECODE": "1",
     }

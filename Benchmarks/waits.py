@@ -23,12 +23,13 @@ from functools import partial
 
 import installed
 import report
+from celery import chain
 from redis_rig import Command
 from waits_rig import Trial, new_trial
 
 BROKERS = {"redis": "Redis", "rabbitmq": "RabbitMQ"}
 WORKERS = {"celery": "Celery", "chard": "Chard"}
-HEAD = ["row", "worker and broker", "scale", "result", "CPU ms/task", "Redis commands/task", "details"]
+HEAD = ["row", "worker and broker", "scale", "result", "CPU ms/task", "in Redis", "Redis commands/task", "details"]
 
 
 @dataclass
@@ -176,6 +177,18 @@ def no_ops(trial: Trial, scale: float, task: str, count: int, key: Callable[[int
     return Result(len(keys) / trial.drain(), "tasks/s", f"{len(keys):,} tasks, {len(set(keys)):,} keys")
 
 
+def long_chain(trial: Trial, scale: float) -> Result:
+    steps = [trial.app.signature("plain", ("step", 0, None), immutable=True) for _ in range(scaled(100, scale))]
+    trial.send_signature(chain(steps, app=trial.app))
+    return Result(trial.drain() * 1000, "ms in all", f"{len(steps):,} tasks")
+
+
+def large_messages(trial: Trial, scale: float, argument_size: int = 0, result_size: int = 0) -> Result:
+    for _ in range(scaled(24, scale)):
+        trial.send_signature(trial.app.signature("transfer", ("a" * argument_size, result_size)))
+    return Result(trial.drain() * 1000 / len(trial.ids), "ms/task", f"{len(trial.ids):,} tasks")
+
+
 ROWS = {
     "short-among-long": Row("short tasks among long ones, on two workers with two slots each", short_among_long),
     "countdowns-in-backlog": Row("20 countdowns that end during a backlog", countdowns_in_backlog),
@@ -200,6 +213,9 @@ ROWS = {
         needs_chard=True,
     ),
     "no-op": Row("no-op tasks without a limit", partial(no_ops, task="plain", count=1500)),
+    "chain": Row("a chain of 100 no-op tasks", long_chain),
+    "large-arguments": Row("tasks with 5 MB of arguments", partial(large_messages, argument_size=5_000_000)),
+    "large-results": Row("tasks with a result of 5 MB", partial(large_messages, result_size=5_000_000)),
     "limit-few-keys": Row(
         "no-op tasks with a concurrency limit of 1 on three keys",
         partial(no_ops, task="one_per_key", count=1500, key=lambda n: n % 3),
@@ -220,7 +236,13 @@ def run(row: Row, program: Command, rabbitmq: str | None, scale: float) -> list[
         result = row.measure(trial, scale)
         costs = trial.costs()
         trial.check_results()
-    return [f"{result.value:,.1f} {result.unit}", f"{costs.cpu_ms:.2f}", f"{costs.redis_commands:.1f}", result.details]
+    return [
+        f"{result.value:,.1f} {result.unit}",
+        f"{costs.cpu_ms:.2f}",
+        f"{costs.redis_cpu_ms:.2f}",
+        f"{costs.redis_commands:.1f}",
+        result.details,
+    ]
 
 
 def parse_options() -> argparse.Namespace:
@@ -264,7 +286,7 @@ def main() -> None:
             cells = run(ROWS[name], programs[worker], rabbitmq, scale)
             outcome = cells[0]
         except (RuntimeError, TimeoutError) as error:
-            cells = ["failed", "–", "–", "–"]
+            cells = ["failed", "–", "–", "–", "–"]
             outcome = f"failed: {error}"
             failures += 1
         print(f"{name}, {title}, scale {scale:g}: {outcome}", file=sys.stderr, flush=True)

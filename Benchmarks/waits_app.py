@@ -27,6 +27,12 @@ def work(key: str, seconds: float, due: float | None) -> None:
         time.sleep(seconds)
 
 
+@app.task(name="transfer")
+def transfer(argument: str, result_size: int) -> str:
+    work("transfer", 0, None)
+    return "r" * result_size
+
+
 app.task(name="plain")(work)
 app.task(name="rate_limited", rate_limit="50/s")(work)
 app.task(name="fair", chard={"fair": {"key": "key"}})(work)

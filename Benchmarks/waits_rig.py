@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from celery import Celery
+from celery.canvas import Signature
 from observe import children_seconds, cpu_seconds
 from redis_rig import Command, Rig
 from servers import HERE, log_tail, management
@@ -28,6 +29,7 @@ class Start(NamedTuple):
 class Costs(NamedTuple):
     #: In all processes of the workers.
     cpu_ms: float
+    redis_cpu_ms: float
     #: Including those inside scripts.
     redis_commands: float
 
@@ -55,6 +57,10 @@ class Trial:
         """The task's wait counts from `due`, or else from `begin`. A delayed task has `due` as its ETA."""
         eta = datetime.fromtimestamp(due, UTC) if due and delayed else None
         self.ids.append(self.app.send_task(task, (key, seconds, due), eta=eta, producer=self.producer).id)
+
+    def send_signature(self, signature: Signature) -> None:
+        """Of a chain, only the last result is awaited."""
+        self.ids.append(signature.apply_async(producer=self.producer).id)
 
     def start_workers(self, count: int = 1, slots: int = 4) -> None:
         """Returns when all are ready. They run no task until they are released."""
@@ -157,7 +163,8 @@ class Trial:
         seconds = sum(cpu_seconds(pid) + children_seconds(pid) for pid in self.pids)
         counters = self.rig.broker.info("commandstats")
         own = ("cmdstat_touch", "cmdstat_info")
-        return Costs(seconds * 1000, sum(counter["calls"] for name, counter in counters.items() if name not in own))
+        commands = sum(counter["calls"] for name, counter in counters.items() if name not in own)
+        return Costs(seconds * 1000, cpu_seconds(self.rig.server.pid) * 1000, commands)
 
 
 @contextlib.contextmanager
