@@ -93,3 +93,12 @@ def test_only_the_brokers_and_folders_named_rabbitmq_import_amqp():
     importers = [file.relative_to(ROOT) for file in swift_files(ROOT / "Sources") if "ChardAMQP" in imports(file)]
     assert importers
     assert [str(file) for file in importers if file.parts[1] != "Brokers" and "RabbitMQ" not in file.parts] == []
+
+
+def test_the_images_build_context_has_every_target():
+    """SwiftPM rejects a package in which the folder of any target is missing, even if it does not build that target."""
+    admitted = re.findall(r"^!(.+)", (ROOT / ".dockerignore").read_text("utf-8"), re.M)
+    paths = re.findall(r'\b(?:in|path): "((?:Examples|Benchmarks)/[^"]+)"', MANIFEST)
+    links = [link.resolve().relative_to(ROOT) for link in ROOT.glob("Sources/**/*.lua") if link.is_symlink()]
+    assert paths and links
+    assert not [path for path in (*paths, *links) if not any(Path(path).is_relative_to(name) for name in admitted)]
