@@ -100,7 +100,7 @@ def test_a_pydantic_model_is_restored(redis_proj):
 
         value = [Receipt(Day=datetime.date(2026, 1, 2), lines={1: (2, 3)})]
         restore = stored.restorer(list[Receipt], "it")
-        assert restore(stored.json.loads(stored.dumps(value))) == value
+        assert restore(stored.kombu_json.loads(stored.dumps(value))) == value
 
         class Aliased(pydantic.BaseModel):
             out: int = pydantic.Field(default=0, serialization_alias="Out")

@@ -1,17 +1,28 @@
-"""Finds the declared types whose values JSON would change, before any value exists. `stored.py` uses it."""
+"""Finds the declared types whose values JSON would change, before any value exists."""
 
 import dataclasses
 import functools
 import itertools
 import typing
 from collections import abc
-from collections.abc import Iterator
-from datetime import timedelta
+from collections.abc import Callable, Iterator
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from enum import Enum
 from types import UnionType
 from typing import Any, Union
+from uuid import UUID
 
 COLLECTIONS: dict[object, type] = {list: list, abc.Sequence: list, set: set, abc.Set: set, frozenset: frozenset}
+
+#: Dict keys and other programs' values have these types as strings.
+PARSERS: dict[type, Callable[[str], object]] = {
+    UUID: UUID,
+    Decimal: Decimal,
+    datetime: lambda text: datetime.fromisoformat(text.replace("Z", "+00:00")),
+    date: date.fromisoformat,
+    time: time.fromisoformat,
+}
 
 
 def name_of(kind: object) -> str:
@@ -24,6 +35,11 @@ def is_model(kind: object) -> bool:
 
 def is_named_tuple(kind: object) -> bool:
     return hasattr(kind, "_fields") and tuple in getattr(kind, "__mro__", ())
+
+
+def is_record(kind: object) -> bool:
+    """Whether it is a dataclass, a named tuple or a typed dict."""
+    return dataclasses.is_dataclass(kind) or is_named_tuple(kind) or _is_typed_dict(kind)
 
 
 def check_union(members: tuple[Any, ...]) -> None:
@@ -60,6 +76,11 @@ def reads_its_aliases(model: Any) -> bool:
     )
 
 
+def _is_typed_dict(kind: object) -> bool:
+    # `typing.is_typeddict` overlooks those of typing_extensions.
+    return hasattr(kind, "__required_keys__")
+
+
 def _is_mistaken_for(kind: Any, other: Any) -> bool:
     """Returns whether the JSON of a value of type `kind` could be restored as `other`."""
     origin = typing.get_origin(kind) or kind
@@ -82,7 +103,7 @@ def _fields(kind: Any) -> dict[str, Any] | None:
     """The types of a record's fields, or None for any other type."""
     if is_model(kind):
         return {name: field.annotation for name, field in kind.model_fields.items()}
-    if not (dataclasses.is_dataclass(kind) or is_named_tuple(kind) or hasattr(kind, "__required_keys__")):
+    if not is_record(kind):
         return None
     try:
         hints = typing.get_type_hints(kind, localns={name_of(kind): kind})
