@@ -149,8 +149,8 @@ extension ConfigKeys {
         )
         public static let gracePeriod = ConfigKey(
             "grace_period",
-            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s, 25s in "
-                + "a Kubernetes pod, and 30d with -A."
+            "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30d with -A. "
+                + "Otherwise 30s, or 25s in a Kubernetes pod."
         )
         package static let overlapReloads = ConfigKey(
             "overlap_reloads",
