@@ -4,7 +4,7 @@ import ChardStores
 /// The start counts, retry marks and receipts with which a worker judges a message that is delivered again.
 extension MemoryResults {
     /// The starts of one message.
-    struct StartCount: Sendable {
+    struct Starts: Sendable {
         /// Whether the first delivery counts as a start. It is never recorded, so it counts until it is taken back.
         var includesFirstDelivery = true
         /// The tokens of the later starts, so that a repeated request counts once.
@@ -24,31 +24,29 @@ extension MemoryResults {
         }
     }
 
-    /// What `ResultStore.countStart` returns instead of a count for a message that has finished.
-    private enum FinishedReply {
-        static let hasSucceeded = 0
-        static let wasRetried = -1
-    }
-
     // MARK: Starts
 
-    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
+    package func countStart(
+        _ start: String,
+        of message: MessageIdentity,
+        unlessFinished: Bool
+    ) async throws -> StartCount {
         try await perform { state, _ in
             if unlessFinished {
-                if state.documents[message.taskID]?.status == .success { return FinishedReply.hasSucceeded }
-                if state.retried.contains(Attempt(of: message)) { return FinishedReply.wasRetried }
+                if state.documents[message.taskID]?.status == .success { return .finished }
+                if state.retried.contains(Attempt(of: message)) { return .retried }
             }
 
-            var count = state.starts[message] ?? StartCount()
+            var count = state.starts[message] ?? Starts()
             count.laterStarts.insert(start)
             state.starts[message] = count
-            return count.total
+            return .start(count.total)
         }
     }
 
     package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
         try await perform { state, _ in
-            var count = state.starts[message] ?? StartCount()
+            var count = state.starts[message] ?? Starts()
             if let start {
                 count.laterStarts.remove(start)
             } else {

@@ -22,7 +22,7 @@ package struct MemoryResults: WorkerStore {
         package var progress: [String: [ResultDocument]] = [:]
         /// The IDs of the tasks that have been aborted.
         package var aborted: Set<String> = []
-        var starts: [MessageIdentity: StartCount] = [:]
+        var starts: [MessageIdentity: Starts] = [:]
         /// When each receipt was written, by `MemoryServers.now`.
         package var receipts: [UInt64: Int] = [:]
         var leases: [String: LeaseRecord] = [:]

@@ -62,7 +62,7 @@ package final class RedisResults: ResultReader {
     }
 
     /// Counts a start of a message that was delivered before; see `RedisResultCommands.startScript`.
-    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
+    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> StartCount {
         let names = [
             commands.startsName(of: message), commands.retriedName(of: message), commands.format3StartsName(of: message),
         ]
@@ -73,7 +73,7 @@ package final class RedisResults: ResultReader {
             keys: keys,
             arguments: ["86400", unlessFinished ? "1" : "0", start, commands.namespace.mark]
         )
-        return reply.integer ?? 1
+        return StartCount(scriptReply: reply.integer ?? 1)
     }
 
     package func startsKey(of message: MessageIdentity) async throws(RedisError) -> String {

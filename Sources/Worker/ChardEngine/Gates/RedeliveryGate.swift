@@ -5,33 +5,6 @@ import Synchronization
 
 /// Checks a redelivered message, whose task may have run wholly or in part.
 struct RedeliveryGate: EngineComponent, Gate {
-    /// The result of counting a start.
-    private enum StartCount {
-        /// The number of this start, counted from 1.
-        case start(Int)
-        /// The task has stored its final state.
-        case finished
-        /// The task has sent its retry.
-        case retried
-
-        /// Decodes the reply of `ResultStore.countStart`.
-        init(rawValue: Int) {
-            switch rawValue {
-            case 0: self = .finished
-            case -1: self = .retried
-            default: self = .start(rawValue)
-            }
-        }
-
-        var rawValue: Int {
-            switch self {
-            case .start(let number): number
-            case .finished: 0
-            case .retried: -1
-            }
-        }
-    }
-
     private static let twinPollInterval = Duration.milliseconds(20)
     private static let receiptPollInterval = Duration.milliseconds(50)
     /// How long a redelivery waits at most for an earlier delivery's result to be stored.
@@ -55,7 +28,7 @@ struct RedeliveryGate: EngineComponent, Gate {
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
         guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
-        run.state.withLock { $0.starts = count.rawValue }
+        if case .start(let number) = count { run.state.withLock { $0.starts = number } }
         starts.forgetAfterAcknowledgement(run)
 
         switch count {
@@ -115,8 +88,7 @@ struct RedeliveryGate: EngineComponent, Gate {
 
         // Messages with a chosen ID are often identical, so only a tag distinguishes their receipts.
         let isUnique = TaskID.isUnique(identity.taskID)
-        let reply = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
-        let count = StartCount(rawValue: reply)
+        let count = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
         if case .start = count { return count }
         if run.message.isResent, isUnique { return count }
 
@@ -125,7 +97,7 @@ struct RedeliveryGate: EngineComponent, Gate {
             return count
         }
         run.state.withLock { $0.isIDReused = true }
-        return StartCount(rawValue: try await results.countStart(start, of: identity, unlessFinished: false))
+        return try await results.countStart(start, of: identity, unlessFinished: false)
     }
 
     /// Removes a message's receipt, and returns whether it had one. It waits while the receipt is recent, because that

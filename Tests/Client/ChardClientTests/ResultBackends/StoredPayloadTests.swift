@@ -45,7 +45,7 @@ struct StoredPayloadTests {
                 TaskID.make(),
                 of: MessageIdentity(taskID: id, retries: 0),
                 unlessFinished: true
-            ) == 0,
+            ) == .finished,
             "it must not run again"
         )
         _ = try await results.client.send(RedisCommand("SET", key: key, state, "EX", "60"))
