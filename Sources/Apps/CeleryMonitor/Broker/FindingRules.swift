@@ -235,7 +235,7 @@ enum FindingRules {
                 && situation.reports[worker.name].map { $0.missed > 1 } ?? (worker.firstHeard < situation.surveyed - 30)
         }
         // A worker that still sent heartbeats when it replied has stopped since then.
-        let heard = situation.workers.filter { $0.isAlive || $0.lastHeard + 2 * $0.frequency + 2 > situation.surveyed }
+        let heard = situation.workers.filter { $0.isAlive || $0.heartbeatDeadline > situation.surveyed }
         let unheard = answering.subtracting(heard.map(\.name)).sorted()
         return finding(
             silent.map(\.name),

@@ -7,14 +7,17 @@ package struct CeleryConsumers: Sendable {
     /// The names of the workers that consume each queue, sorted.
     package private(set) var workers: [String: [String]] = [:]
     /// Queues of workers that have gone, and whose messages may not have returned yet.
-    private(set) var former: Set<String> = []
+    private(set) var formerQueues: Set<String> = []
     /// Queues of silent workers that may only be busy: they have the solo pool, or one of their replies was late.
-    private var uncertain: Set<String> = []
+    private var uncertainQueues: Set<String> = []
     /// Whether every worker that is online has reported its queues.
     private var isComplete: Bool
 
+    /// Combines the workers' heartbeats with their replies to `inspect`.
+    ///
     /// - Parameters:
-    ///   - surveyed: When all workers were last asked, or 0 if their replies are missing or were discarded.
+    ///   - surveyed: When all workers were last asked, in seconds since 1970. It is 0 before the first survey, and
+    ///     after an action has made the last one outdated.
     ///   - isSettled: False until they have been asked twice, because a worker may have been late the first time.
     package init(
         workers all: [WorkerStatus],
@@ -23,10 +26,11 @@ package struct CeleryConsumers: Sendable {
         isSettled: Bool = true
     ) {
         let statuses = Dictionary(all.map { ($0.name, $0) }) { first, _ in first }
-        let newest = reports.values.reduce(surveyed) { max($0, $1.asked) }
-        let lastSurvey = surveyed > 0 ? surveyed : newest
+        // Without a current survey, the newest reply shows when the workers were last asked.
+        let lastSurvey = surveyed > 0 ? surveyed : reports.values.map(\.asked).max() ?? 0
+        let wereAsked = lastSurvey > 0
         let haveAllReported = all.allSatisfy { !$0.isAlive || $0.isChard || reports[$0.name]?.queueNames != nil }
-        isComplete = isSettled && newest > 0 && haveAllReported
+        isComplete = isSettled && wereAsked && haveAllReported
 
         for (name, report) in reports.sorted(by: { $0.key < $1.key }) {
             let status = statuses[name]
@@ -36,8 +40,8 @@ package struct CeleryConsumers: Sendable {
             if Self.isConsuming(status, report: report, lastSurvey: lastSurvey) {
                 for queue in queues { workers[queue, default: []].append(name) }
             } else {
-                former.formUnion(queues)
-                if Self.mayBeBusy(status, report: report) { uncertain.formUnion(queues) }
+                formerQueues.formUnion(queues)
+                if Self.mayBeBusy(status, report: report) { uncertainQueues.formUnion(queues) }
             }
         }
     }
@@ -45,22 +49,33 @@ package struct CeleryConsumers: Sendable {
     /// A worker without heartbeats counts as a consumer for as long as it replies.
     private static func isConsuming(_ status: WorkerStatus?, report: WorkerReport, lastSurvey: Double) -> Bool {
         if status?.isAlive == true { return true }
-        let silentSince = status.map { $0.lastHeard + 2 * $0.frequency + 2 } ?? 0
-        return report.asked >= lastSurvey && report.asked > silentSince
+        let hasRepliedToLastSurvey = report.asked >= lastSurvey
+        // A worker whose heartbeats ended only after its reply has stopped since then.
+        let hasRepliedWithoutHeartbeats = report.asked > (status?.heartbeatDeadline ?? 0)
+        return hasRepliedToLastSurvey && hasRepliedWithoutHeartbeats
     }
 
     private static func mayBeBusy(_ status: WorkerStatus?, report: WorkerReport) -> Bool {
         guard status?.isOffline != true else { return false }
-        // Without heartbeats, only its replies show whether a worker is there.
-        let isLate = report.missed == 1 && status?.software == nil
-        return isLate || WorkerStats(report).pool == "solo"
+        // A solo pool cannot reply while it runs a task.
+        if WorkerStats(report).pool == "solo" { return true }
+
+        // Only heartbeats name the software. Without them, a worker counts as gone once it has missed a second survey.
+        let sendsHeartbeats = status?.software != nil
+        return !sendsHeartbeats && report.missed == 1
     }
 
     /// Whether `workers` names all that consume the queue.
-    func knowsAll(of queue: String) -> Bool { isComplete && !uncertain.contains(queue) }
+    func knowsAll(of queue: String) -> Bool { isComplete && !uncertainQueues.contains(queue) }
 }
 
 extension WorkerStatus {
+    /// Allows for the time that a heartbeat takes to arrive.
+    private static let heartbeatTransitSeconds = 2.0
+
+    /// When its heartbeats count as ended, in seconds since 1970. Celery also waits for two intervals.
+    package var heartbeatDeadline: Double { lastHeard + 2 * frequency + Self.heartbeatTransitSeconds }
+
     package var isChard: Bool { software?.hasPrefix("chard ") == true }
 }
 

@@ -39,7 +39,8 @@ extension QueuePicture {
         // Only Chard's workers record their deliveries and acknowledgements in Redis.
         let hasOnlyChardWorkers = knowsConsumers && celeryConsumers.isEmpty
         knowsRates = hasOnlyChardWorkers && metrics.finishRate != nil
-        knowsUnacknowledged = (hasOnlyChardWorkers && !celery.former.contains(name)) || metrics.uncounted?.maxHeld == 0
+        let mayCeleryHoldMessages = !hasOnlyChardWorkers || celery.formerQueues.contains(name)
+        knowsUnacknowledged = !mayCeleryHoldMessages || metrics.uncounted?.maxHeld == 0
 
         if isForTasks, let wait = metrics.observedWait {
             oldest = time - wait
