@@ -106,6 +106,8 @@ package final class PythonApp: Sendable {
     private func makeCurrent(buildsMessages: Bool) {
         Self.loaded.withLock { $0 = self }
         AppSettings.loaded.withLock { $0 = manifest }
+        // The app's lines and Chard's own share one log.
+        if let name = manifest.timeZone { LogTimeZone.use(name) }
         guard buildsMessages else { return }
         AppSender.connect.withLock { connect in
             connect = { celery in self.connection(for: celery) }

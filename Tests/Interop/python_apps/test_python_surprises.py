@@ -2,9 +2,12 @@
 
 import os
 import pwd
+import re
 import shutil
 import signal
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 import pytest
 from support.proc import descendants
@@ -142,6 +145,20 @@ def test_the_workers_own_lines_follow_a_rotated_log_file(proj):
     eventually(log.exists)
     worker.stop()
     assert "Warm shutdown" in log.read_text()
+
+
+def test_the_workers_own_lines_have_the_time_zone_that_the_app_sets(proj):
+    """Django sets TZ in this way."""
+    worker = proj.write("""
+        import os, time
+        os.environ["TZ"] = "Pacific/Chatham"
+        time.tzset()
+    """).start("-c", "1")
+    worker.stop()
+    stamp = re.search(r"^\[([\d: -]+),\d+: .*Warm shutdown", worker.log(), re.M)[1]
+    logged = datetime.fromisoformat(stamp).replace(tzinfo=ZoneInfo("Pacific/Chatham"))
+    # The offset of every other zone differs by at least 15 minutes.
+    assert abs(datetime.now(UTC) - logged) < timedelta(minutes=10)
 
 
 def test_hup_starts_the_new_program_after_pip_has_replaced_it(proj):

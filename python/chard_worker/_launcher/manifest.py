@@ -193,6 +193,7 @@ def _common_fields(app: Any, translation: Translation, arguments: list[str]) -> 
         "is_instrumented": is_instrumented(),
         "given_urls": [section for section, name in URL_VARIABLES.items() if os.environ.get(name)],
         "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
+        "time_zone": os.environ.get("TZ"),
     }
 
 

@@ -94,7 +94,7 @@ public struct CeleryLogHandler: LogHandler {
     /// Local time, as Python's logging prints it.
     private static func timestamp() -> String {
         let microseconds = WallClock.microseconds
-        let offset = Int64(TimeZone.current.secondsFromGMT())
+        let offset = Int64(LogTimeZone.secondsFromUTC)
         let seconds = microseconds / 1_000_000 + offset
         let (days, rest) = (seconds / 86_400, seconds % 86_400)
         let (year, month, day) = Timestamp.civil(days: Int(days))

@@ -89,6 +89,8 @@ package struct PythonManifest: Sendable, Equatable {
     package var asyncConcurrency: Int { value["async_concurrency"]?.intValue ?? 1 }
     package var disablesPrefetch: Bool { value["disable_prefetch"]?.boolValue ?? false }
     package var workingDirectory: String? { value["workdir"]?.stringValue }
+    /// The variable `TZ` after the import. Django sets it to its `TIME_ZONE`.
+    package var timeZone: String? { value["time_zone"]?.stringValue }
     package var logFile: String? { value["logfile"]?.stringValue }
     package var pidFile: String? { value["pidfile"]?.stringValue }
 
