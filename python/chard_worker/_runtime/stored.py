@@ -84,5 +84,5 @@ def check(value: object, text: str, restore: Restore, what: str) -> None:
 def type_of(example: object) -> type | None:
     """The example's type, if JSON loses it and no further declaration is needed to restore it."""
     kind = type(example)
-    is_record = dataclasses.is_dataclass(kind) or is_model(kind) or is_named_tuple(kind)
-    return kind if kind is tuple or (is_record and not hasattr(kind, "__json__")) else None
+    declares_fields = dataclasses.is_dataclass(kind) or is_model(kind) or is_named_tuple(kind)
+    return kind if kind is tuple or (declares_fields and not hasattr(kind, "__json__")) else None

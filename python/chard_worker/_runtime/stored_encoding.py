@@ -53,7 +53,7 @@ def to_plain(value: Any) -> Any:
 
 
 def _kombu_can_encode(value: object) -> bool:
-    """Kombu has no list of the types that it supports, but its encoder raises for any other."""
+    """Asks the encoder itself, because it accepts objects with `__json__` as well as the registered types."""
     with contextlib.suppress(TypeError):
         kombu_json.JSONEncoder().default(value)
         return True
