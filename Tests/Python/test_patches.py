@@ -170,7 +170,7 @@ def release(folder, library, *edits):
 #: A change of Celery, and what the error says about it.
 CHANGES = [
     (("app/trace.py", r"'retstr'\)\)", "'retstr', 'more'), defaults=[None])"), "trace_ok_t no longer has exactly the"),
-    (("app/trace.py", r"( def|return) trace_task\b(?!\(task)", r"\1 run_task"), "build_tracer.trace_task is missing"),
+    (("app/trace.py", r"( def|return) _?trace_task\b(?!\(task)", r"\1 run_task"), "build_tracer.trace_task is missing"),
     (("utils/threads.py", "_LocalStack", "_Stack"), "_LocalStack is missing (needed to run async tasks)"),
     (("app/task.py", r"\b_children\b", "_sent"), "Context.children no longer uses _children"),
     (("backends/base.py", r"def mark_as_done\(self, ", r"\g<0>app, "), "mark_as_done takes (self, app, task_id,"),

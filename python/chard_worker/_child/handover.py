@@ -12,7 +12,7 @@ from celery import signals, states
 from celery.app.trace import task_has_custom
 
 from .._common.job import current_job
-from .._patches import shortcuts
+from .._patches import shortcuts, tracer
 
 #: Packages whose `task_success` and `task_postrun` receivers never look at the stored result.
 _INSTRUMENTATION = ("celery.fixups.", "ddtrace.", "django_structlog.", "opentelemetry.", "sentry_sdk.")
@@ -74,7 +74,7 @@ def _intercept(backend_class: Any) -> None:
             and job.may_hand_over
             and store_result
             # Only the tracer's own call: a task may also store results itself.
-            and sys._getframe(1).f_code.co_name == "trace_task"
+            and sys._getframe(1).f_code.co_name in tracer.BODY_NAMES
             and task_id == job.request["id"]
             and not (request.chord or request.ignore_result or request.is_eager)
         ):

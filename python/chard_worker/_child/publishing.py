@@ -24,6 +24,7 @@ from kombu.exceptions import OperationalError
 from kombu.utils import json as kombu_json
 
 from .._common.job import Job, current_job
+from .._patches import tracer
 from .._runtime.calls import call_ids
 from .._settings import declarations
 
@@ -124,7 +125,7 @@ def _is_sent_by_celery() -> bool:
         function = frame.f_code.co_name
         if module.startswith("celery.backends.") or (module, function) in _CONTINUING_FUNCTIONS:
             return True
-        if module == "celery.app.trace" and (callee == "celery.canvas" or function == "trace_task"):
+        if module == "celery.app.trace" and (callee == "celery.canvas" or function in tracer.BODY_NAMES):
             return callee == "celery.canvas"
         callee = module
         frame = frame.f_back

@@ -22,6 +22,7 @@ from celery.worker.worker import WorkController
 from .._child import children
 from .._child.children import Setup
 from .._common import own_threads
+from .._patches import outages
 from .._protocol import loader
 from .._protocol.channel import Channel, Role
 from .._protocol.loader import Loader
@@ -73,6 +74,7 @@ class MainProcess:
         """Replaces the pool and the consumer, reports the manifest, and waits for the order to start."""
         worker = self._worker
         self._setup = setup
+        outages.disable_tracer_retries()
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
         self._consumer.install(setup.pool != "prefork", LateTasks(worker).report)
         compatibility.name_steps_in_errors(worker)

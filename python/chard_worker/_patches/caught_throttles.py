@@ -6,7 +6,6 @@ function which caught it. A handler that names `Throttled` has dealt with it, so
 
 import ast
 import functools
-import inspect
 from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
@@ -17,6 +16,7 @@ from celery.exceptions import Retry
 
 from .._common.definitions import definition_of
 from .._common.throttled import Throttled, created
+from .tracer import variables
 
 
 def install() -> None:
@@ -40,12 +40,9 @@ def install() -> None:
 
 def watch(tracer: Any) -> None:
     """Wraps what the tracer calls. That includes a custom `__call__`, and leaves the task itself unchanged."""
-    function = inspect.unwrap(tracer)
-    names = function.__code__.co_freevars if inspect.isfunction(function) else ()
-    if "fun" in names:
-        cell = function.__closure__[names.index("fun")]
-        if getattr(cell.cell_contents, "__globals__", None) is not globals():
-            cell.cell_contents = _watched(cell.cell_contents)
+    cell = variables(tracer).get("fun")
+    if cell is not None and getattr(cell.cell_contents, "__globals__", None) is not globals():
+        cell.cell_contents = _watched(cell.cell_contents)
 
 
 def _watched(body: Callable[..., Any]) -> Callable[..., Any]:

@@ -3,6 +3,7 @@
 import importlib
 import inspect
 import math
+import re
 from collections.abc import Callable, Iterator
 from types import CodeType
 from typing import Any, NamedTuple
@@ -14,7 +15,8 @@ class Entry(NamedTuple):
     Lists of names are separated by spaces.
     """
 
-    #: `module:attribute.attribute`. After `/` comes a function that is defined inside that one.
+    #: `module:attribute.attribute`. After `/` comes a function that is defined inside that one. If versions differ,
+    #: `|` separates its names, and the first that exists counts.
     path: str
     #: Completes "needed to ...".
     purpose: str
@@ -30,6 +32,8 @@ class Entry(NamedTuple):
     frame: bool = False
     #: Completes "no longer ...", and a test of the object that has no side effects.
     shape: tuple[str, Callable[[Any], object]] | None = None
+    #: Whether Chard also works if the name is missing.
+    optional: bool = False
     #: The versions of Celery with which Chard uses it.
     since: tuple[int, ...] = ()
     before: tuple[float, ...] = (math.inf,)
@@ -40,7 +44,7 @@ class Entry(NamedTuple):
 
     @property
     def name(self) -> str:
-        return self.path.replace(":", ".").replace("/", ".")
+        return re.sub(r"\w+\|", "", self.path).replace(":", ".").replace("/", ".")
 
     def change(self) -> str | None:
         """How the installed library differs, as the rest of a sentence that starts with `name`."""
@@ -53,7 +57,7 @@ class Entry(NamedTuple):
         except ImportError as error:
             return f"cannot be imported: {error}"
         except AttributeError:
-            return "is missing"
+            return None if self.optional else "is missing"
 
         if self.shape and not _holds(self.shape[1], value):
             return f"no longer {self.shape[0]}"
@@ -69,7 +73,8 @@ class Entry(NamedTuple):
             return None
         if not inner:
             return self._change_in_code(function.__code__) or self._new_requirement(function)
-        code = next((nested for nested in _nested(function.__code__) if nested.co_name == inner), None)
+        matches = (code for name in inner.split("|") for code in _nested(function.__code__) if code.co_name == name)
+        code = next(matches, None)
         return self._change_in_code(code) if code else "is missing"
 
     def _change_in_code(self, code: CodeType) -> str | None:
@@ -89,7 +94,7 @@ class Entry(NamedTuple):
         }
         if missing := [name for name in self.uses.split() if name not in used]:
             return f"no longer uses {', '.join(missing)}"
-        if self.frame and code.co_name != self.name.rpartition(".")[2]:
+        if self.frame and code.co_name not in re.split(r"[:./]", self.path)[-1].split("|"):
             return f"runs under the name {code.co_name}"
         return None
 

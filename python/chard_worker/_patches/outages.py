@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from celery import states
+from celery.app import trace
 from kombu.utils.encoding import safe_repr
 
 from .._common import django_connections
@@ -37,6 +38,15 @@ _REDIS_REPLIES = ("MISCONF", "NOREPLICAS", "OOM ", "BUSY ")
 _AMBIGUOUS_ERRORS = {"InterfaceError", "OperationalError"}
 #: Seconds for which an ambiguous error is retried although the backend can be read.
 _AMBIGUOUS_RETRY_SECONDS = 60
+
+
+def disable_tracer_retries() -> None:
+    """Turns off the retries that tracers have after Celery 5.7.0. Call it before the tracers are built.
+
+    They would hide an outage from the worker for 20 seconds, while the task's time limits keep running.
+    """
+    if hasattr(trace, "_STORE_RETRY_TIMEOUT"):
+        trace._STORE_RETRY_TIMEOUT = 0
 
 
 def install(app: Any) -> None:
