@@ -134,6 +134,18 @@ def test_an_agent_outranks_a_session_and_a_header_an_argument(app):
             key("tea", wrong)
 
 
+def test_a_running_task_can_send_itself_to_another_queue(app):
+    task = define(app, "cart.add", queue="own")(lambda session_id: None)
+    router = PartitionRouter("cart.*")
+
+    def is_ordered(queue):
+        return router("cart.add", (7,), {}, {"queue": queue}, task) is not None
+
+    assert is_ordered("slow")
+    task.push_request(id="running")
+    assert [is_ordered(queue) for queue in (None, "own", "ai.tasks.5", "slow")] == [True, True, True, False]
+
+
 # Documents in Redis
 
 

@@ -85,6 +85,9 @@ struct Invariants {
         if scenario.focus == .order, let earlier = overtaken(by: run) {
             problems.append("task \(call.number) starts before task \(earlier) has ended")
         }
+        if scenario.focus == .order, let later = ledger.runs.first(where: { $0.call.number > call.number }) {
+            problems.append("task \(call.number) starts after task \(later.call.number)")
+        }
         if rules.unique == .running, isSingle(call), ledger.purges.isEmpty,
             others.contains(where: {
                 $0.isActive && isSingle($0.call) && !ledger.revoked.contains($0.call.number)

@@ -174,7 +174,6 @@ struct Scenario: Sendable {
             fails: dice.chance(8)
         )
         call.cleanup = dice.pick(0, 0, 150)
-        if focus == .order { call.retries = 0 }
         if !rules[call.kind].isAtMostOnce, focus != .waiting {
             // More often than `max_deliveries`.
             if dice.chance(6) {

@@ -96,6 +96,13 @@ class PartitionRouter:
         """Returns the number of the partition for a session or agent ID."""
         return int(hashlib.md5(_as_sent(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
 
+    def _leaves_partition(self, task: Any, options: Mapping[str, Any]) -> bool:
+        """Returns whether a running task sends itself to another queue, as with `retry(queue="slow")`."""
+        queue = getattr(options.get("queue"), "name", options.get("queue"))
+        if task is None or not queue or queue == getattr(task, "queue", None):
+            return False
+        return task.request_stack is not None and bool(task.request.id) and not queue.startswith(f"{self._exchange}.")
+
     def __call__(
         self,
         name: str,
@@ -106,6 +113,8 @@ class PartitionRouter:
         **_: object,
     ) -> dict[str, Any] | None:
         if not any(fnmatchcase(name, route) for route in self._routes):
+            return None
+        if self._leaves_partition(task, options or {}):
             return None
         headers = (options or {}).get("headers")
         id = find_id(self._agent, task, args, kwargs, headers) or find_id("session_id", task, args, kwargs, headers)

@@ -119,9 +119,11 @@ package struct TopologyPlan: Sendable, Hashable {
         let definition = Self.definition(of: queue, version).merging(mirroring) { a, _ in a }
         // RabbitMQ applies the timeout of the queue that has delivered a message.
         let timeout = queue.arguments["x-consumer-timeout"].map(JSONValue.init) ?? definition["consumer-timeout"]
-        if let timeout, queue.partition == nil, version?.hasConsumerTimeoutPolicy ?? false {
-            let pattern = Self.holdingPattern(of: queue.name)
-            policies.append(Self.policy(for: queue.name + ".waiting", ["consumer-timeout": timeout], pattern: pattern))
+        if let timeout, version?.hasConsumerTimeoutPolicy ?? false {
+            let turnQueues = queue.partition.map { #"^chard\.turn\.\#(Self.escaped($0.exchange))\.[0-9]+$"# }
+            let pattern = turnQueues ?? Self.holdingPattern(of: queue.name)
+            let name = queue.partition?.exchange ?? queue.name
+            policies.append(Self.policy(for: name + ".waiting", ["consumer-timeout": timeout], pattern: pattern))
         }
         if !definition.isEmpty {
             let partitions = queue.partition.map { "^\(Self.escaped($0.exchange))\\.[0-9]+$" }

@@ -73,6 +73,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
             }
             if let index = Lane.index(ofChannel: channel) { parts.broker.fetches.abandon(lane: index) }
             guard let lane = consumedLane(channel) else { return }
+            // Only the fetch of a retry can be denied after a partition's consumer has started.
+            if error.kind == .denied, lane.isPartition { lane.isTurnQueueDenied.store(true, ordering: .relaxed) }
             logger.warning("\(error); consuming from queue \(lane.queue.name) again")
             try reopen(lane, connection)
         case .blocked(let reason):

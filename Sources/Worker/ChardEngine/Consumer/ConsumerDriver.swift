@@ -14,6 +14,8 @@ package final class ConsumerDriver {
     private let flow: FlowSupervisor
     /// The machine of each queue, by the queue's index.
     private var machines: [Int: ConsumerMachine] = [:]
+    /// The partitions whose turn queue was declared since their channel opened, by their indices.
+    private var declaredTurnQueues: Set<Int> = []
 
     package init(
         _ pool: WorkerPool,
@@ -64,6 +66,10 @@ package final class ConsumerDriver {
                 broker.fetches.answer(id, .unavailable)
                 return
             }
+            if lane.isPartition, let reply = try prepareTurnQueue(of: lane, on: connection) {
+                broker.fetches.answer(id, reply)
+                return
+            }
             try connection.fetch(from: queue, id: id, channel: lane.channel)
         case .answer(let body): body()
         case .afterCancellations(let done):
@@ -74,6 +80,33 @@ package final class ConsumerDriver {
             }
         // `ConsumerLoop` submits and handles these itself.
         case .release, .store, .start: break
+        }
+    }
+
+    /// Declares a partition's turn queue, because a fetch from a missing queue would close the channel. The publisher
+    /// does not do that, because a memory alarm may block it.
+    ///
+    /// - Returns: The reply to the fetch, if it cannot be sent.
+    private func prepareTurnQueue(
+        of lane: Lane,
+        on connection: any BrokerConnection
+    ) throws(BrokerError) -> Fetches.Reply? {
+        guard !lane.isTurnQueueDenied.load(ordering: .relaxed) else { return .nothing }
+        guard context.celery.broker.capabilities.contains(.declaredQueues), !declaredTurnQueues.contains(lane.index)
+        else { return nil }
+
+        let name = ParkedMessage.turns(of: lane.queue.name)
+        let model = context.celery.consumerTimeouts.applied(to: lane.queue)
+        do throws(BrokerError) {
+            try connection.withQueues { (queues) throws(BrokerError) in try queues.declare(name, like: model) }
+            declaredTurnQueues.insert(lane.index)
+            return nil
+        } catch  where error.kind == .denied {
+            lane.isTurnQueueDenied.store(true, ordering: .relaxed)
+            return .nothing
+        } catch  where !error.endsConnection {
+            context.celery.troubles.note("looking for a retry of partition \(lane.queue.name)", error)
+            return .unavailable
         }
     }
 
@@ -152,6 +185,7 @@ package final class ConsumerDriver {
     /// Forgets the deliveries and consumers of a channel that has closed. Its deliveries can no longer be acknowledged.
     package func forgetChannel(of lane: Lane) {
         _ = machines[lane.index]?.handle(.channelClosed)
+        declaredTurnQueues.remove(lane.index)
         lane.epoch.add(1, ordering: .relaxed)
         resetTracker(of: lane)
         broker.fetches.abandon(lane: lane.index)

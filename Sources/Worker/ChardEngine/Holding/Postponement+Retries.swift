@@ -16,7 +16,10 @@ extension Postponement {
         await celery.note(run.message, in: .delayQueue, for: delay)
         let eta = Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)
         let info = { TaskInfo(context: self.context).kept(run.message) }
-        record?.add(run.message.id, dueIn: delay, eta: eta, info: info(), lane: run.delivery.lane)
+        // An ordered retry waits in a worker, which lists it.
+        if !OrderedRetries(resources: resources).applies(to: run) {
+            record?.add(run.message.id, dueIn: delay, eta: eta, info: info(), lane: run.delivery.lane)
+        }
         // The token is new, because an earlier run's retry may have ended, and this run has replaced its state with
         // RETRY.
         let token = MessageToken()
@@ -45,6 +48,7 @@ extension Postponement {
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
             let message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
+            if try await OrderedRetries(resources: resources).publish(message, of: run) { return }
             // Without the delay queues, the retry is delivered at once and waits in a worker's memory.
             let isPermitted = try await publishIfPermitted { try await celery.publish(message, delay: delay) }
             if !isPermitted {

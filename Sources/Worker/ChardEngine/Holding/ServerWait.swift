@@ -59,7 +59,7 @@ extension TaskContext {
     /// again.
     ///
     /// That is usually as long as the task has run, so that a short outage does not discard long work. An ordered task
-    /// waits for the longest time, because it would lose its position, and shares its slot with nothing else.
+    /// waits for the longest time, because no other task of its partition could use the slot.
     package func timesToKeepSlot(atMost timeout: Duration) -> (usual: Duration, most: Duration) {
         let elapsed = Duration.nanoseconds(run.elapsed(at: .now))
         var most = timeout

@@ -16,8 +16,11 @@ struct PartitionHeads: Sendable {
         let gates = intake.parts.gates
         for (entry, queueIndex) in runners.read(\.partitionHeads) {
             guard let run = intake.slotlessRun(of: entry, lane: queueIndex) else { continue }
-            let verdict = await intake.check(run, against: [gates.admission, gates.pause])
-            if !verdict.isPass { runners.send(.reconsider(lane: queueIndex)) }
+            switch await intake.check(run, against: [gates.admission, gates.pause]) {
+            // A retry is already waiting for its ETA.
+            case .pass, .wait(.until): break
+            default: runners.send(.reconsider(lane: queueIndex))
+            }
         }
     }
 }

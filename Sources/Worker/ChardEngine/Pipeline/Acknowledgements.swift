@@ -111,7 +111,8 @@ package final class Acknowledgements {
                 continue
             }
             guard let due = confirmations[index].due else { continue }
-            guard due <= now else {
+            // A serial partition's next task waits for the reply.
+            guard due <= now || lane.isSerial else {
                 deadline = min(deadline, due)
                 continue
             }

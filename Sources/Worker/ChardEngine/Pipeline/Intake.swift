@@ -59,6 +59,8 @@ package final class Intake: WorkerComponent {
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         // The broker redelivers the messages of a closed connection.
         guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
+        let isSerial = delivery.lane.isSerial
+        if isSerial, await !PartitionOrder(runs: parts.runs).admit(entry, as: delivery) { return }
 
         let message: TaskMessage
         do throws(MessageError) {
@@ -78,6 +80,7 @@ package final class Intake: WorkerComponent {
 
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
         if entry.passed != GateRecord() { run.state.withLock { $0.passed = entry.passed } }
+        if isSerial { PartitionOrder(runs: parts.runs).block(behind: run) }
         if !parts.gates.mayApply(to: run) {
             enter(run, in: task)
         } else if await !passGates(run, in: task) {
@@ -86,6 +89,8 @@ package final class Intake: WorkerComponent {
         if known.rules.blocks { parts.pool.runners.willBlock() }
 
         await process(run)
+        // The partition's next task waits for this acknowledgement, so it does not wait for a batch.
+        if isSerial { parts.runs.outbox.flush() }
     }
 
     /// Handles a line's turn that has got a slot. If the line can move, its first message runs in that slot.

@@ -5,6 +5,8 @@ package final class Lane: Sendable {
     package let index: Int
     package let queue: QueueSettings
     let kind: QueueFacts.Kind
+    /// Whether the queue is a partition whose tasks do not overlap.
+    let isSerial: Bool
     /// The name as it comes with each message.
     let nameBytes: [UInt8]
     private let firstTable: LaneTasks
@@ -21,6 +23,11 @@ package final class Lane: Sendable {
     package let isConsumed = Atomic<Bool>(true)
     /// Whether the partition is being handed over: what runs goes on, nothing else of it starts here.
     package let isReleasing = Atomic<Bool>(false)
+    /// The last epoch in which the partition's turn queue was found empty. See ``PartitionOrder``.
+    let retryFreeEpoch = Atomic<Int>(Lane.noEpoch)
+    static let noEpoch = -1
+    /// Whether the broker's user may not use the partition's turn queue.
+    package let isTurnQueueDenied = Atomic<Bool>(false)
     /// Whether the queue has a TTL, a maximum length or a single active consumer.
     let isRestricted: Atomic<Bool>
 
@@ -133,6 +140,7 @@ package final class Lane: Sendable {
         let queue = queue.ofOneWorker
         self.queue = queue
         kind = QueueFacts.Kind(queue)
+        isSerial = kind == .partition(isSerial: true)
         isRestricted = Atomic(queue.isRestricted)
         turnQueue = Array(ParkedMessage.turns(of: queue.name).utf8)
         nameBytes = Array(queue.name.utf8)

@@ -1,6 +1,6 @@
 extension TaskRun {
-    /// Whether the run keeps its message after `Throttled`, because a retry would be queued behind the partition's
-    /// later tasks.
+    /// Whether the run keeps its message after `Throttled`. Unlike a retry's ETA, that delay ends with `chard flow
+    /// release`.
     ///
     /// A message that is acknowledged already is sent again instead, because a crash would lose the only copy.
     func waitsInPlace(_ resources: EngineResources) -> Bool {

@@ -42,7 +42,8 @@ struct VerdictHandler: EngineComponent {
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.delayInBroker(run, adding: headers, for: time, isPrecise: true)
-        case .until(let eta): await postponement.postpone(run, until: eta)
+        case .until(let eta):
+            if !run.delivery.isOrderedRetry { await postponement.postpone(run, until: eta) }
         case .inLine: break
         }
     }
@@ -63,6 +64,9 @@ struct VerdictHandler: EngineComponent {
         case .wait(.until(let eta)):
             let delay = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
             _ = await release.settle(run, as: .postponed(for: delay))
+            if run.delivery.isOrderedRetry {
+                lines.holdInPlace(PriorityDispatch.Entry(run), in: run.delivery.lane, for: delay)
+            }
         case .wait(.here(let time)) where run.delivery.lane.isPartition:
             lines.holdInPlace(PriorityDispatch.Entry(run), in: run.delivery.lane, for: time)
         case .wait(.here(let time)):

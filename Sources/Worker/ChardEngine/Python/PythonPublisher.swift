@@ -72,6 +72,7 @@ final class PythonPublisher: EngineComponent {
         var backoff = Backoff(from: .milliseconds(100), to: .seconds(2))
         var mustRedeclare = false
         message.request(token)
+        let isRetry = outgoing.id == run.message.id && outgoing.retries > run.message.retries
 
         let watched = slowPublishes.begin(
             warning: "Task \(run.message.label) waits for the broker to accept its message \(outgoing.task)"
@@ -81,6 +82,7 @@ final class PythonPublisher: EngineComponent {
         while true {
             do throws(BrokerError) {
                 try await declare(outgoing.declarations, again: mustRedeclare)
+                if isRetry, try await OrderedRetries(resources: resources).publish(message, of: run) { return true }
                 try await celery.publish([message])
                 return true
             } catch {

@@ -204,6 +204,11 @@ package final class RunnerPool: TaskExecutor, Sendable {
         wakeOne { $0.scheduler.dispatch.finished(lane: lane) }
     }
 
+    /// Counts the tasks whose acknowledgement a serial partition waits for.
+    func changeUnconfirmed(by change: Int, lane: Int) {
+        wakeOne { $0.scheduler.dispatch.queues[lane].unconfirmed += change }
+    }
+
     /// A delivery that had given its slot back takes one again, even if there is none.
     func resumed(lane: Int) {
         state.withLock { $0.scheduler.dispatch.resumed(lane: lane) }

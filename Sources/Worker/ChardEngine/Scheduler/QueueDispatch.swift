@@ -47,6 +47,8 @@ struct QueueDispatch {
     var screened = 0
 
     var running = 0
+    /// How many tasks of a serial partition could be redelivered. Nothing starts meanwhile.
+    var unconfirmed = 0
     /// How many tasks have started while this queue was waiting, since its own last start.
     var passedOver = 0
     /// How many tasks have started while this queue was waiting, since the last start of a queue of the same rank.
@@ -69,7 +71,7 @@ struct QueueDispatch {
     var rank: Int { priority + Self.taskRankWeight * taskRank }
 
     /// Whether the queue has a free slot, and an entry that may use it.
-    var canStart: Bool { count > 0 && running < slots && (hasMessage || count > waiting.count) }
+    var canStart: Bool { count > 0 && running < slots && unconfirmed == 0 && (hasMessage || count > waiting.count) }
 
     /// Whether the first message in `waiting` may start.
     private var hasMessage: Bool {

@@ -258,7 +258,11 @@ def in_order(it):
         # A worker that has lost its connection may still be running the task when it is delivered again.
         if not (it.accident.server == "broker" and it.may_repeat(earlier)):
             yield f"{later.start.tag} has started while {earlier.start.tag} was running"
-    # A retry is a new message at the end of the partition.
+    for earlier, later in itertools.combinations(it.case.tags, 2) if it.sender.keeps_order else ():
+        first = next((one for one in it.executions if one.start.tag == later), None)
+        retries = [one for one in it.executions if one.start.tag == earlier and one.start.attempt > 0]
+        if first and retries and first.start.number < retries[0].start.number:
+            yield f"{later} has overtaken the retry of {earlier}"
     first_attempts = [one for one in it.executions if one.start.attempt == 0]
     for earlier, later in itertools.combinations(it.case.tags, 2) if it.sender.keeps_order else ():
         ends = [
