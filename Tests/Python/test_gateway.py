@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 from celery import Task, signals
 from celery.backends.cache import CacheBackend
+from chard_worker._gateway import tenant_parameters
 from chard_worker._gateway.results import Results
 from chard_worker._gateway.sending import Builder, Refused
 from chard_worker.outbox import recording
@@ -35,6 +36,16 @@ def test_typed_values_reach_the_router_as_objects(app):
     [row] = build(app, "other.task", {"__type__": "uuid", "__value__": {"hex": uuid.UUID(ID).hex}})
     assert (row["queue"], seen[0]) == ("typed", uuid.UUID(ID))
     assert b"__type__" in b64decode(row["envelope"]["body"])
+
+
+def test_the_gateway_learns_which_parameters_may_take_a_tenant(app):
+    @app.task(name="invoices", bind=True)
+    def invoices(self, year, *, tenant_id=None): ...
+
+    @app.task(name="anything")
+    def anything(*tenants, **tenant_options): ...
+
+    assert tenant_parameters(app) == {"invoices": ["tenant_id"]}
 
 
 def test_a_task_without_a_route_is_left_to_the_gateway(app):

@@ -14,7 +14,7 @@ from typing import Any
 
 from celery.result import denied_join_result
 
-from .._common import django_connections
+from .._common import django_connections, parameters
 from .._protocol.loader import Loader
 from . import sending
 from .replies import Replies
@@ -40,7 +40,10 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
     if replies:
         operations["replies"] = (ThreadPoolExecutor(1), replies.take)
 
-    connection.report({"tasks": sorted(app.tasks), "has_routes": bool(app.conf.task_routes), **results.describe()})
+    description = {"tasks": sorted(app.tasks), "has_routes": bool(app.conf.task_routes), **results.describe()}
+    if is_gateway:
+        description["tenant_parameters"] = tenant_parameters(app)
+    connection.report(description)
     requests = connection.socket.makefile("rb")
     # As in a worker. Otherwise Celery subscribes to each result, and nothing here would read those messages.
     with denied_join_result():
@@ -52,6 +55,18 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
                 threads.submit(respond)
             else:
                 respond()
+
+
+def tenant_parameters(app: Any) -> dict[str, list[str]]:
+    """For each task that has any, the keyword parameters that may take a tenant. The gateway checks their spelling."""
+    found: dict[str, list[str]] = {}
+    for name, task in app.tasks.items():
+        for parameter in parameters.of_task(task):
+            is_keyword = parameter.kind in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY)
+            # A default of `...` marks a value that a decorator may pass too, which would then arrive twice.
+            if is_keyword and parameter.default is not ... and parameter.name.lower().startswith("tenant"):
+                found.setdefault(name, []).append(parameter.name)
+    return found
 
 
 def _run_and_reply(
