@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 from celery import Task, signals
 from celery.backends.cache import CacheBackend
+from chard_worker._child import gateway_ends
 from chard_worker._gateway import tenant_parameters
 from chard_worker._gateway.results import Results
 from chard_worker._gateway.sending import Builder, Refused
@@ -148,8 +149,22 @@ def test_only_the_gateways_tasks_are_stored_despite_ignore_result(app, version, 
     def quiet():
         return 1 / (not fails)
 
+    gateway_ends.install()
     task_id = ID[:14] + version + ID[15:]
     Child(app).run(deliver(quiet.s(), task_id=task_id, root_id=task_id, **options))
+    assert app.backend.get_task_meta(task_id)["status"] == expected
+
+
+@pytest.mark.parametrize(("version", "expected"), [("8", "FAILURE"), ("4", "PENDING")])
+def test_a_failed_step_with_ignore_result_ends_the_gateways_task_that_it_replaces(app, version, expected):
+    @app.task(ignore_result=True)
+    def quiet():
+        raise ValueError
+
+    gateway_ends.install()
+    task_id = ID[:14] + version + ID[15:]
+    last = quiet.si().set(task_id=task_id)
+    Child(app).run(deliver(quiet.s(), root_id=task_id, parent_id=task_id, chain=[last]))
     assert app.backend.get_task_meta(task_id)["status"] == expected
 
 

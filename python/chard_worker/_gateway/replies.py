@@ -1,4 +1,4 @@
-"""Receives the results of an app with the `rpc://` backend, which the gateway then stores in its Redis."""
+"""Receives the results of an app with `rpc://` or without a backend, which the gateway then stores in its Redis."""
 
 import contextlib
 from datetime import datetime, timezone
@@ -8,6 +8,7 @@ from celery import states
 from kombu import Exchange, Queue
 
 from .._common import redis_transport
+from .._patches.replies import GATEWAY_QUEUE
 from . import results
 
 _BATCH_SIZE = 100
@@ -20,7 +21,7 @@ class Replies:
     def __init__(self, app: Any) -> None:
         self._app = app
         #: All replicas share it, so a result outlives the replica that sent its task.
-        self.queue = Queue("chard.gateway.replies", Exchange(""), "chard.gateway.replies")
+        self.queue = Queue(GATEWAY_QUEUE, Exchange(""), GATEWAY_QUEUE)
         self._connection: Any = None
         self._arrived: list[Any] = []
         self._batch = 0

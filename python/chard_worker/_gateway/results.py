@@ -11,6 +11,7 @@ from kombu.exceptions import ContentDisallowed, DecodeError, SerializerNotInstal
 from kombu.utils import json
 
 from .._common import times
+from .._patches.replies import NOT_JSON
 from .._settings.backend import class_and_url
 from .._settings.values import number
 
@@ -88,13 +89,15 @@ def document(backend: Any, task_id: str, meta: dict[str, Any]) -> str:
         done = times.aware(done).isoformat()
 
     stored = {"status": meta["status"], "result": result, "date_done": done, "task_id": task_id}
+    if NOT_JSON in meta:
+        stored[NOT_JSON] = meta[NOT_JSON]
     try:
         return str(json.dumps(stored))
     except (TypeError, ValueError, RecursionError) as error:
         if meta["status"] in states.EXCEPTION_STATES and isinstance(result, dict):
             arguments = [str(argument) for argument in result.get("exc_message") or ()]
             return str(json.dumps(stored | {"result": result | {"exc_message": arguments}}))
-        return str(json.dumps(stored | {"result": None, "chard_not_json": str(error)}))
+        return str(json.dumps(stored | {"result": None, NOT_JSON: str(error)}))
 
 
 def unreadable(task_id: str, error: Exception) -> str:

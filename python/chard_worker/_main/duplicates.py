@@ -10,10 +10,14 @@ from typing import Any
 from uuid import UUID
 
 from celery import states
+from celery.app.trace import Context
 
 from .._child.message import Message
+from .._patches import replies
 from .._protocol.channel import SUCCEEDED, End
 from .endings import stores_states
+
+_UNAVAILABLE = "duplicate of task {}, whose result is unavailable"
 
 
 class Duplicates:
@@ -46,7 +50,14 @@ class Duplicates:
         if meta := self._final_meta(task, source):
             backend.store_result(target, meta["result"], meta["status"], traceback=meta.get("traceback"))
         elif stores_states(backend):
-            backend.mark_as_revoked(target, f"duplicate of task {source}, whose result is unavailable")
+            backend.mark_as_revoked(target, _UNAVAILABLE.format(source))
+
+    def notify_duplicate(self, message: Message, original: str) -> None:
+        """Revokes a dropped duplicate whose caller gets its states as messages. No result can be copied for it."""
+        backend = self._app.tasks[message.headers["task"]].backend
+        request = Context(id=message.headers["id"], reply_to=message.properties.get("reply_to"))
+        if replies.are_sent(backend, request):
+            backend.mark_as_revoked(request.id, _UNAVAILABLE.format(original), request=request)
 
     def _final_meta(self, task: str, task_id: str) -> Any:
         backend = self._app.tasks[task].backend

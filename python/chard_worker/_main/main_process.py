@@ -19,10 +19,10 @@ from celery.utils.log import get_logger
 from celery.worker import state
 from celery.worker.worker import WorkController
 
-from .._child import children
+from .._child import children, gateway_ends
 from .._child.children import Setup
 from .._common import own_threads
-from .._patches import outages
+from .._patches import outages, replies
 from .._protocol import loader
 from .._protocol.channel import Channel, Role
 from .._protocol.loader import Loader
@@ -75,6 +75,8 @@ class MainProcess:
         worker = self._worker
         self._setup = setup
         outages.disable_tracer_retries()
+        replies.install()
+        gateway_ends.install()
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
         self._consumer.install(setup.pool != "prefork", LateTasks(worker).report)
         compatibility.name_steps_in_errors(worker)

@@ -39,8 +39,9 @@ def finish_stopped_part(backend: Any, request: Any) -> None:
 
 
 def revoke_chain(backend: Any, request: Any, reason: str, stores: bool) -> None:
-    """For a revoked task in a chain that is a chord's part. Celery counts such a part only after a failure."""
-    if not request.chord and any(step.get("options", {}).get("chord") for step in request.chain or ()):
+    """For a revoked task in a chain that is a chord's part, or replaces a task. Celery ends those only on failure."""
+    options = [step.get("options", {}) for step in request.chain or ()]
+    if not request.chord and any(step.get("chord") or step.get("replaced_task_nesting") for step in options):
         error = TaskRevokedError(reason)
         backend.mark_as_failure(
             request.id, error, request=request, store_result=stores, call_errbacks=False, state=states.REVOKED
