@@ -13,6 +13,8 @@ services:
   worker-inference: &own
     image: &image "${WORKER_IMAGE:?set it to the image of your workers}"
     environment: {WORKER_IMAGE: *image, DEFAULT_IMAGE: "${CHARD_IMAGE:-chard:latest}"}
+    # The worker limits its own shutdown with worker.grace_period, which is 30 days in the image of a Python app.
+    stop_grace_period: 721h
   worker-health: *own
   worker-processing: *own
   worker-training: *own

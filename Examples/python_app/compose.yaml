@@ -17,6 +17,9 @@ x-app: &app
 services:
   redis:
     image: redis:7
+    # Without its append-only file, a Redis that crashes loses the queued tasks.
+    command: redis-server --appendonly yes
+    volumes: ["redis:/data"]
     healthcheck:
       test: [CMD, redis-cli, ping]
       interval: 2s
@@ -25,8 +28,8 @@ services:
   worker:
     <<: *app
     command: chard -A shop worker --task-events --loglevel info
-    # Docker kills the tasks that are still running after this time.
-    stop_grace_period: 60s
+    # The worker waits up to 30 days for its running tasks. Docker would kill them after 10 s.
+    stop_grace_period: 721h
     healthcheck:
       test: [CMD, chard, probe, ready]
       interval: 5s
@@ -48,3 +51,6 @@ services:
     depends_on:
       worker: {condition: service_healthy}
       monitor: {condition: service_healthy}
+
+volumes:
+  redis:

@@ -159,6 +159,38 @@ def test_grace_periods_follow_the_worker():
 
 
 @needs_helm
+def test_an_apps_tasks_may_finish():
+    values = """
+    workers:
+      app: {app: shop}
+      variable: {env: {CELERY_APP: shop}}
+      wrapped: {command: [python, -m, shop.worker]}
+      limited: {app: shop, gracePeriod: 0}
+      swift: {}
+    """
+    month = 30 * 86400
+    for name, seconds in {"app": month, "variable": month, "wrapped": month, "limited": 0, "swift": 60}.items():
+        assert variables(container(f"worker-{name}", values))["CHARD_WORKER_GRACE_PERIOD"] == str(seconds)
+        assert pod(f"worker-{name}", values)["spec"]["terminationGracePeriodSeconds"] == seconds + 20
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("beat", "more", "expected"),
+    [
+        ("app: shop", "", (2, "RollingUpdate")),
+        ("app: shop", "settings: {beat: {lock: redis}}", (1, "Recreate")),
+        ("app: shop, replicas: 3", "settings: {beat: {lock: redis}}", (3, "RollingUpdate")),
+        ("app: shop", "settings: {beat: {lock: redis}, result_backend: {url: 'redis://r'}}", (2, "RollingUpdate")),
+        ("extraArgs: [--no-lock]", "", (1, "Recreate")),
+    ],
+)
+def test_one_beat_runs_where_it_may_have_no_lock(beat, more, expected):
+    spec = render(f"beat: {{enabled: true, {beat}}}\n{more}")["Deployment", "chard-beat"]["spec"]
+    assert (spec["replicas"], spec["strategy"]["type"]) == expected
+
+
+@needs_helm
 def test_the_progress_deadline_limits_the_startup():
     probe = container("worker-a", "workers: {a: {progressDeadlineSeconds: 1200}}")["startupProbe"]
     assert probe["periodSeconds"] * probe["failureThreshold"] == 1200
@@ -258,6 +290,7 @@ def test_long_names_fit():
         ("workers: {a: {queues: [a], autoscale: {max: 3}, replicas: 2}}", "remove `replicas`"),
         ("{existingConfigMap: mine, settings: {queues: {a: {}}}}", "exclude each other"),
         ("settings: {health: {port: 9000}}", "sets health.port itself"),
+        ("beat: {enabled: true, replicas: 2, extraArgs: [--no-lock]}", "set beat.replicas to 1"),
         ("defaults: {env: {CHARD_WORKER_GRACE_PERIOD: '600'}}", "set workers.default.gracePeriod"),
         ("settingsText: '{queues: {a: {}}}'", "JSON style"),
         ("autoscaler: {enabled: true}", "nothing to scale"),

@@ -60,15 +60,15 @@ defaults:
 #     queues: [mail]            # default: all
 #     replicas: 2
 #     concurrency: 8            # default: each queue's own; with `app`, as many children as fit `resources.limits`
-#     gracePeriod: 60           # seconds; default: settings.worker.grace_period, or else 60
+#     gracePeriod: 60           # seconds; default: settings.worker.grace_period, or else 30 days with `app` and 60 without
 #     autoscale: {min: 0, max: 10}          # the rules of `chard autoscale`, instead of `replicas`
 #     scaledExternally: false               # true if KEDA or an HPA sets the replicas
 #     canary: {replicas: 1, image: {tag: "2.0"}}
 workers: {}
 
+# `replicas` is 2 by default. It is 1 where beat may have no lock: see docs/operate/kubernetes.md.
 beat:
   enabled: false
-  replicas: 2
 
 relay:
   enabled: false

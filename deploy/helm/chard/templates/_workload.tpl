@@ -1,5 +1,6 @@
 {{/*
-A Deployment and its PodDisruptionBudget. The argument is that of chard.pod, with `replicas` unless something else sets them.
+A Deployment and its PodDisruptionBudget. The argument is that of chard.pod, with `replicas` unless something else sets them,
+and `isAlone` if an old and a new pod must not run at the same time.
 */}}
 {{- define "chard.deployment" }}
 ---
@@ -16,6 +17,8 @@ spec:
   progressDeadlineSeconds: {{ int64 .options.progressDeadlineSeconds }}
   {{- if eq .role "monitor" }}
   strategy: {type: Recreate}    # the history file has one writer
+  {{- else if .isAlone }}
+  strategy: {type: Recreate}
   {{- else }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}}
   {{- end }}
@@ -37,6 +40,12 @@ spec:
     matchLabels:
       {{- include "chard.selector" .root | nindent 6 }}
       app.kubernetes.io/component: {{ .component }}
+{{- end -}}
+
+{{/* Not empty if a pod may run a Python app. The argument is from chard.options. Another command may wrap `chard -A`. */}}
+{{- define "chard.runsApp" -}}
+{{- $hasOption := regexMatch "(^| )(-A|--app)" (join " " .extraArgs) -}}
+{{- if or .app $hasOption (hasKey .env "CELERY_APP") (ne (join " " .command) "chard") }}true{{ end -}}
 {{- end -}}
 
 {{/* The permissions of a role that uses the Kubernetes API. The argument is that of chard.pod, with `rules`. */}}

@@ -23,7 +23,9 @@ automountServiceAccountToken: false
 {{- if or (hasKey $options.env "CHARD_WORKER_GRACE_PERIOD") (hasKey $options.secrets "CHARD_WORKER_GRACE_PERIOD") }}
 {{- fail (printf "CHARD_WORKER_GRACE_PERIOD does not change the pod's grace period: set workers.%s.gracePeriod or settings.worker.grace_period instead" $name) }}
 {{- end }}
-{{- $grace := include "chard.seconds" (dig "gracePeriod" (dig "worker" "grace_period" 60 (include "chard.given" $ | fromYaml)) $options) }}
+{{- /* Stopping an app's task loses it, unless it has acks_late. A Swift task is redelivered. */}}
+{{- $default := ternary "30d" 60 (not (empty (include "chard.runsApp" $options))) }}
+{{- $grace := include "chard.seconds" (dig "gracePeriod" (dig "worker" "grace_period" $default (include "chard.given" $ | fromYaml)) $options) }}
 {{- /* After the grace period, the worker still has to store results and acknowledge messages. */}}
 {{- $pod := dict "root" $ "role" "worker" "component" $component "options" $options "args" $args "grace" (add $grace 20) "env" (dict "CHARD_WORKER_GRACE_PERIOD" $grace) }}
 {{- if $track.isCanary }}{{ $_ := set $pod "replicas" (dig "replicas" 1 $worker.canary) }}
