@@ -152,6 +152,11 @@ class Executor:
                 value, info, runtime, text = task.__trace__(request["id"], request["args"], request["kwargs"], request)
                 if job.step_calls:
                     _wait_for_steps(job)
+                # From here on, other threads send by themselves.
+                job.is_traced = False
+                if job.sends:
+                    with contextlib.suppress(SoftTimeLimitExceeded):
+                        job.sends.finish(job)
             finally:
                 job.is_traced = False
                 job.pool.leave(job)

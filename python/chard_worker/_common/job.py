@@ -43,6 +43,8 @@ class Job:
     request: dict[str, Any]
     #: Whether it arrived with a chain. Older versions of Celery remove a step from the request before they send it.
     has_next_step = False
+    #: The `Sends` of the tasks that its code has sent through the worker, if there are any.
+    sends: Any = None
     #: Whether the worker may store a plain success, and that result as JSON.
     may_hand_over = False
     result = b""

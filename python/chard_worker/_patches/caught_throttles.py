@@ -15,6 +15,7 @@ from celery.app import trace
 from celery.exceptions import Retry
 
 from .._common.definitions import definition_of
+from .._common.job import current_job
 from .._common.throttled import Throttled, created
 from .tracer import variables
 
@@ -46,13 +47,18 @@ def watch(tracer: Any) -> None:
 
 
 def _watched(body: Callable[..., Any]) -> Callable[..., Any]:
-    """Wraps a task's body, so that it raises a caught `Throttled` in place of its result or its error."""
+    """Wraps a task's body, so that it raises a caught `Throttled` in place of its result or its error.
+
+    The wrapper also waits for the confirms of the tasks that the body has sent. A second one would slow every task.
+    """
 
     def run(*args: Any, **kwargs: Any) -> Any:
         token = created.set([])
         try:
             result = body(*args, **kwargs)
         except Exception as error:
+            if (job := current_job.get()) and job.sends:
+                job.sends.wait(job)
             # A retry has been sent already, or is itself a `Throttled`.
             if not isinstance(error, Retry) and (throttled := _unhandled_throttle()):
                 raise throttled from None
@@ -62,6 +68,8 @@ def _watched(body: Callable[..., Any]) -> Callable[..., Any]:
         else:
             if throttled := _unhandled_throttle():
                 raise throttled
+            if (job := current_job.get()) and job.sends:
+                job.sends.confirm(job)
             return result
         finally:
             created.reset(token)
