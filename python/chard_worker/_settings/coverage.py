@@ -33,7 +33,7 @@ class NoEffect:
 _RECONNECTS = "Chard always reconnects, without limit"
 _OWN_QUEUES = "Chard declares its queues for control and events with Celery's defaults"
 _OWN_LOOP = "Chard replaces Celery's consumer, pool and autoscaler"
-_NO_WAITING = "delayed tasks wait in the broker, not in the worker"
+_NO_WAITING = "Chard decides itself where delayed tasks wait, and loses none at shutdown"
 _BEAT_STATE = "Chard's beat keeps its last runs in Redis"
 
 #: Settings of backends that only Python can use.
