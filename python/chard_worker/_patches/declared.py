@@ -191,7 +191,7 @@ _TRACER = (
     Entry("celery:Task.retry", "send a throttled task only once", "self", keywords="throw"),
     Entry("celery:Task.replace", "send a throttled task only once", "self sig"),
     Entry("celery.app.trace:get_actual_ignore_result", "store the ends of the gateway's tasks", since=(5, 7)),
-    Entry("celery.backends.base:Backend.mark_as_failure", "store the ends of the gateway's tasks", "self task_id"),
+    Entry("celery.backends.base:Backend.mark_as_failure", "store the ends of the gateway's tasks", "self task_id exc"),
     Entry("celery.backends.base:Backend.mark_as_revoked", "store the ends of the gateway's tasks", "self task_id"),
     Entry("celery.backends.base:DisabledBackend.store_result", "send the states of the gateway's tasks"),
     Entry("celery.app.trace:build_tracer", "run tasks", "name task loader hostname", keywords="app"),
