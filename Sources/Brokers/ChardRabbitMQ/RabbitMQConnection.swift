@@ -22,7 +22,7 @@ final class RabbitMQConnection: BrokerConnection {
     /// The tags of the consumers of delay gates, as the delegate knows them.
     private var gateTags: Set<String> = []
     private var hasConsumedGates = false
-    /// How often each consumer was cancelled, if its next one needs another tag.
+    /// How often each consumer was cancelled, which gives its next one another tag.
     private var cancellations: [String: Int] = [:]
     /// Events that were produced locally, and that the session has yet to pass to its delegate.
     var pendingEvents: [BrokerEvent] = []
@@ -124,9 +124,9 @@ final class RabbitMQConnection: BrokerConnection {
         try amqp.limitPrefetch(count, channel: channel)
     }
 
-    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) throws(BrokerError) {
         guard topology.broker.mayShareChannel, let version, version.hasSharedPrefetch else { return }
-        shared.add(channel, queue: queue, limit: count)
+        try shared.add(channel, queue: queue, limit: count)
     }
 
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
@@ -189,10 +189,9 @@ final class RabbitMQConnection: BrokerConnection {
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError) {
         guard try !shared.cancelConsumer(consumerTag, channel: channel) else { return }
         try amqp.cancelConsumer(brokerTag(of: consumerTag), channel: channel)
-        // This applies to classic queues too, because their delay gates are quorum queues.
-        if let version, !version.allowsReusedTags {
-            cancellations[consumerTag, default: 0] += 1
-        }
+        // With the same tag, a quorum queue would count this consumer's messages against the next one's window. Before
+        // RabbitMQ 3.13, it could also crash the channel.
+        cancellations[consumerTag, default: 0] += 1
     }
 
     func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) { try amqp.withoutWaiting(body) }

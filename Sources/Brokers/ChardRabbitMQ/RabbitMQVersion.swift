@@ -40,6 +40,4 @@ package struct RabbitMQVersion: Sendable, Hashable, Comparable, CustomStringConv
     /// They go on doing so while a node is down: until 3.12.5 the sender of dead letters asked that node first, and in vain
     /// (`enqueue` in `rabbit_fifo_client.erl`).
     package var hasSteadyDeadLettering: Bool { self >= RabbitMQVersion(3, 12, 5) }
-    /// Earlier quorum queues crash the channel or withhold messages if a consumer has the tag of a cancelled one.
-    package var allowsReusedTags: Bool { self >= RabbitMQVersion(3, 13) }
 }

@@ -27,7 +27,7 @@ final class SharedChannel {
     private var members: [UInt16: Member] = [:]
     /// The shared limit that was sent to the broker. Nil while the channel is closed.
     private var appliedLimit: UInt16?
-    /// The shared limit that is sent when the next consumer starts.
+    /// The shared limit that the channel should have.
     private var limit: UInt16 = 0
     /// The per-consumer limit that the channel gives to its next consumer.
     private var consumerLimit: UInt16 = 0
@@ -40,9 +40,15 @@ final class SharedChannel {
 
     func contains(_ channel: UInt16) -> Bool { members[channel] != nil }
 
-    func add(_ channel: UInt16, queue: String, limit: UInt16) {
+    /// Adds a member unless it is one, and changes the shared limit.
+    func add(_ channel: UInt16, queue: String, limit: UInt16) throws(BrokerError) {
         if members[channel] == nil { members[channel] = Member(queue: queue) }
         self.limit = limit
+        guard let previous = appliedLimit, previous != limit else { return }
+        try amqp.withoutWaiting { () throws(BrokerError) in
+            try amqp.limitPrefetch(limit, isGlobal: true, channel: Self.number)
+        }
+        appliedLimit = limit
     }
 
     /// Removes a member. Its consumers are cancelled and its deliveries requeued, as if its channel were closed.

@@ -7,6 +7,7 @@ import time
 
 import pytest
 from support.python_apps import ended
+from support.redis_bare import is_redis
 from support.waiting import eventually, stays
 
 pytestmark = [pytest.mark.chard, pytest.mark.both_brokers]
@@ -57,7 +58,7 @@ def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(pro
 
 
 def test_a_revoked_task_is_not_returned_to_a_worker_that_does_not_know_of_it(proj):
-    proj.write(TASKS, backend=None).start("-c", "1")
+    proj.write(TASKS, backend=None if is_redis(proj.broker) else ...).start("-c", "1")
     proj.send("held")
     proj.noted("held")
     revoked = proj.send("quick", "revoked")
@@ -99,8 +100,10 @@ def test_a_purge_deletes_rate_limited_tasks_and_on_request_delayed_ones(proj):
     assert "1 message" in proj.run("purge", "-f", "--delayed").stdout
 
 
-@pytest.mark.parametrize(("backend", "end"), [(..., "cancel_consumer"), (None, "shutdown")], ids=["redis", "none"])
-def test_celery_finishes_what_the_last_worker_had_parked(proj, backend, end):
+@pytest.mark.parametrize("end", ["cancel_consumer", "shutdown"])
+def test_celery_finishes_what_the_last_worker_had_parked(proj, end):
+    # Parking needs a Redis, which may be the broker.
+    backend = None if end == "shutdown" and is_redis(proj.broker) else ...
     worker = proj.write(TASKS, backend=backend).start("-c", "1", RATE="1/h", PARKS="1")
     send_all(proj, "limited", 20)
     proj.send("quick", "other")

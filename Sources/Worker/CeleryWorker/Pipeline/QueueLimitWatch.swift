@@ -59,10 +59,11 @@ struct QueueLimitWatch: WorkerComponent {
             logger.info("queue \(name) has a TTL, a maximum length or a single active consumer, so no task is parked")
         }
 
-        var timeout = queue.consumerTimeout
+        let timeout = queue.consumerTimeout
         // If a policy covers Chard's queues too, they get no timeout argument, which would keep the policy from raising
         // it.
-        if timeout != nil, try await lookup(ParkedMessage.turns(of: name))?.policyTimeout == timeout { timeout = nil }
-        celery.consumerTimeouts.set(timeout, of: name)
+        var isCovered = false
+        if timeout != nil { isCovered = try await lookup(ParkedMessage.turns(of: name))?.policyTimeout == timeout }
+        celery.consumerTimeouts.set(timeout, of: name, coversHoldingQueues: isCovered)
     }
 }

@@ -16,6 +16,8 @@ struct ConsumerChannel {
 
     /// Consumes the queue's delay queue, and returns whether a consumer has started.
     func consumeDelays(waits: Bool) throws(BrokerError) -> Bool {
+        // Its messages would have to be moved. Without a consumer, the broker passes them to their queue.
+        guard context.celery.movesSafely else { return false }
         var hasStarted = false
         try send(waits: waits) { () throws(BrokerError) in
             hasStarted = try connection.consumeDelayed(

@@ -4,8 +4,11 @@ import Logging
 import Synchronization
 
 /// Runs a ``YieldPolicy`` for each queue that may yield: reports the queue's load to it, and carries out its actions.
+/// It also makes room in the windows that ``HeldCountdowns`` crowd.
 package final class PrefetchWatch: WorkerComponent {
     private static let probeTimeout = Duration.seconds(2)
+    /// How often a crowded window is checked, in case a slot has become free unnoticed.
+    private static let crowdedInterval = Duration.milliseconds(250)
 
     package let context: WorkerContext
     private let pool: WorkerPool
@@ -34,6 +37,20 @@ package final class PrefetchWatch: WorkerComponent {
     /// should be called again.
     package func look() -> MonotonicTime {
         let now = clock.now
+        return min(lookAtCountdowns(at: now), pool.mayMove ? lookAtPolicies(at: now) : .distantFuture)
+    }
+
+    private func lookAtCountdowns(at now: MonotonicTime) -> MonotonicTime {
+        guard pool.countdownCount.load(ordering: .relaxed) > 0 else { return .distantFuture }
+        var next = MonotonicTime.distantFuture
+        for lane in pool.consumed {
+            let isStillCrowded = pool.makeRoomBesideCountdowns(in: lane)
+            if isStillCrowded { next = now.advanced(by: Self.crowdedInterval) }
+        }
+        return next
+    }
+
+    private func lookAtPolicies(at now: MonotonicTime) -> MonotonicTime {
         guard now.nanoseconds >= nextCheck.load(ordering: .relaxed) || isAnyYielding.load(ordering: .relaxed) else {
             return MonotonicTime(nanoseconds: nextCheck.load(ordering: .relaxed))
         }

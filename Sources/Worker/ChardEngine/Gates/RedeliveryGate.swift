@@ -122,7 +122,13 @@ struct RedeliveryGate: EngineComponent, Gate {
     private func countStart(_ run: TaskRun, isOrphan: Bool) async -> StartCount? {
         var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
-            guard let results = celery.resultStore else { return .start(await starts.countAtBroker(run)) }
+            guard let results = celery.resultStore else {
+                // Counting at the broker is slow, and a restart redelivers every countdown that waited in memory. A
+                // Python task that is acknowledged early cannot cause a loop of crashes.
+                let rules = run.known.rules
+                if rules.isPython, rules.delivery == .atMostOnce { return .start(1) }
+                return .start(await starts.countAtBroker(run))
+            }
             do {
                 return try await starts.unlessStoreIsDown {
                     try await countInStore(run, results: results, isOrphan: isOrphan)

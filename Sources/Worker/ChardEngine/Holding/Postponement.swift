@@ -5,13 +5,20 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Delays messages: briefly in memory, and longer in the broker.
+/// Delays messages: briefly in memory, and longer in the broker. If a kill could double a move, only the messages that
+/// the broker's consumer timeout would take back are moved.
 package final class Postponement: EngineComponent {
     package let resources: EngineResources
     /// The delayed tasks, for `inspect`.
     package let held = HeldTasks()
     package var listing: DelayedTaskListing { DelayedTaskListing(resources) }
+    let waits: MemoryWaits
     private let mover: MessageMover
+    private let moveLock = MoveLock()
+    /// How many messages wait for `moveLock`.
+    private let queuedMoves = Atomic<Int>(0)
+    /// Further messages keep their places in the prefetch window, so that all are moved within the consumer timeout.
+    private static let maxQueuedMoves = 10_000
     /// The list of delayed tasks in Redis. Nil without Redis.
     let record: DelayedTaskRecord?
     /// How many messages from a delay queue are held in memory. They do not count against the prefetch.
@@ -23,6 +30,7 @@ package final class Postponement: EngineComponent {
     init(_ mover: MessageMover, _ revocations: Revocations) {
         resources = mover.resources
         self.mover = mover
+        waits = MemoryWaits(mover.pool, mover.broker)
         record = DelayedTaskRecord(mover.resources, revocations)
     }
 
@@ -31,6 +39,12 @@ package final class Postponement: EngineComponent {
         let delivery = run.delivery
         let message = run.message
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
+        if !pool.mayMove, endsWellWithinConsumerTimeout(wait, of: delivery) {
+            events.announce(run)
+            let number = held.hold(message, eta: eta)
+            return keepUntilDue(run, for: wait) { [held] in held.remove(number) }
+        }
+
         let isSoon = wait <= Celery.holdLimit
         let isShared = delivery.lane.queue.broadcast == nil
         // A longer delay is in the shared listing from the start of its move.
@@ -44,6 +58,13 @@ package final class Postponement: EngineComponent {
             return
         }
         await moveToDelayQueue(run, until: eta, wait: wait, heldAs: number, isListed: isListed)
+    }
+
+    /// Whether a wait leaves half of the consumer timeout for the task to get a slot and to run.
+    private func endsWellWithinConsumerTimeout(_ wait: Duration, of delivery: Delivery) -> Bool {
+        let now = clock.now
+        let age = Duration.nanoseconds(now.nanoseconds(since: delivery.receivedAt ?? now))
+        return age + wait <= celery.consumerTimeouts.timeout(of: delivery.lane.queue) / 2
     }
 
     /// Moves a message to a delay queue, and updates the lists of delayed tasks.
@@ -104,7 +125,7 @@ package final class Postponement: EngineComponent {
 
     /// Makes sure that a queue's delay queue is consumed, now that it has a message.
     func consumeDelayQueue(of lane: Lane) {
-        guard lane.isShared, !celery.broker.capabilities.contains(.exactDelays) else { return }
+        guard pool.mayMove, lane.isShared, !celery.broker.capabilities.contains(.exactDelays) else { return }
         if !lane.hasDelays.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
 
@@ -136,7 +157,7 @@ package final class Postponement: EngineComponent {
         let deadline = clock.now.advanced(by: wait)
 
         _ = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
-            try await self.mover.attemptMove(of: 1, in: delivery.lane) { _ in
+            try await self.aloneIfUnsafe(in: delivery.lane) {
                 guard delivery.isCurrent else { return }
                 let previousCopy = sent.withLock(\.self)
                 if previousCopy == nil, self.mover.isLeftToBroker(run) { return self.broker.giveBack(delivery) }
@@ -152,10 +173,38 @@ package final class Postponement: EngineComponent {
                 isDelayed.store(true, ordering: .relaxed)
                 guard isPermitted else { return self.keepUntilDue(run, for: remaining) }
                 self.consumeDelayQueue(of: delivery.lane)
-                self.outbox.append(Outbox.Item(run, .acknowledge))
+                await self.acknowledgeMoved(run)
             }
         }
         return isDelayed.load(ordering: .relaxed)
+    }
+
+    /// Runs one attempt of a move. If a kill could double it, no other runs at the same time.
+    private func aloneIfUnsafe(in lane: Lane, _ attempt: () async throws -> Void) async rethrows {
+        guard !pool.mayMove else { return try await attempt() }
+        let count = queuedMoves.add(1, ordering: .relaxed).newValue
+        let window = count <= Self.maxQueuedMoves ? pool.addCountdown(in: lane) : nil
+        await moveLock.lock()
+        defer {
+            moveLock.unlock()
+            queuedMoves.subtract(1, ordering: .relaxed)
+            if let window { pool.removeCountdown(from: window, in: lane) }
+        }
+        try await attempt()
+    }
+
+    /// Acknowledges a message whose copy has arrived. If a kill could double it, this waits until the broker has
+    /// handled the acknowledgement, or the channel has closed.
+    private func acknowledgeMoved(_ run: TaskRun) async {
+        func acknowledge() {
+            outbox.append(Outbox.Item(run, .acknowledge))
+            outbox.flush()
+        }
+        guard !pool.mayMove else { return acknowledge() }
+        await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
+            run.afterAcknowledgement { _ in continuation.resume() }
+            acknowledge()
+        }
     }
 
     /// Calls `publish`, and returns false if the broker's user has no permission for the delay queues.
@@ -170,12 +219,15 @@ package final class Postponement: EngineComponent {
         }
     }
 
-    /// Keeps a message in memory until its ETA, as Celery does, if the delay queues are not permitted.
-    private func keepUntilDue(_ run: TaskRun, for wait: Duration) {
+    /// Keeps a message in memory until its ETA, as Celery does. Other messages still arrive.
+    private func keepUntilDue(_ run: TaskRun, for wait: Duration, ended: @escaping @Sendable () -> Void = {}) {
         let delivery = run.delivery
         guard delivery.frame.origin != .delayQueue else { return broker.giveBack(delivery) }
-        pool.changeKeptCount(by: 1, in: delivery.lane)
-        hold(run, for: wait, rank: .due) { [pool] in pool.changeKeptCount(by: -1, in: delivery.lane) }
+        let window = pool.addCountdown(in: delivery.lane)
+        hold(run, for: wait, rank: .due) { [pool] in
+            pool.removeCountdown(from: window, in: delivery.lane)
+            ended()
+        }
     }
 
     /// Holds a message in memory, and then returns it to the scheduler.
@@ -189,8 +241,7 @@ package final class Postponement: EngineComponent {
     ) {
         let delivery = run.delivery
         pool.heldCount.add(1, ordering: .relaxed)
-        clock.spawn { [self] in
-            try? await clock.sleep(for: max(wait, .zero))
+        waits.start(delivery, for: max(wait, .zero)) { [self] in
             pool.heldCount.subtract(1, ordering: .relaxed)
             ended()
             guard delivery.isCurrent else { return }

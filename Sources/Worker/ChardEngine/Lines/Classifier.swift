@@ -22,7 +22,7 @@ struct Classifier: Sendable {
         let fairKey = line.keyed?.fair
         if fairKey != nil { pool.noteFairness(in: lane) }
         let limit = rules?.concurrency?.limit
-        let waitsInWindow = lane.waitsInWindow(line)
+        let waitsInWindow = self.waitsInWindow(line, of: lane)
         let perSecond = waitsInWindow ? nil : rate.map(Self.maxStartsPerSecond)
         return try await keys.cost(of: run).map { cost in
             Needs(
@@ -35,6 +35,12 @@ struct Classifier: Sendable {
                 waitsInWindow: waitsInWindow
             )
         }
+    }
+
+    /// Whether a line's messages keep their places in the prefetch window, because they are never parked.
+    private func waitsInWindow(_ line: FlowLine, of lane: Lane) -> Bool {
+        if !pool.mayMove, case .rate(_, isDue: false) = line { return true }
+        return lane.waitsInWindow(line)
     }
 
     /// How many tasks a rate limit lets start within one second, counting both of its ends.

@@ -194,7 +194,8 @@ final class LineFinder: EngineComponent {
     // MARK: Without Redis
 
     private func pollIndex(for lanes: [Lane]) async throws {
-        let hasLimits = lines.permits.rates.mayApply(in: lanes)
+        // A worker that parks nothing reads only an index that an earlier release has left.
+        let hasLimits = pool.mayMove && lines.permits.rates.mayApply(in: lanes)
         let (index, isDeclared, nextPoll) = state.withLock { ($0.index, $0.hasDeclaredIndex, $0.nextPoll) }
         guard broker.connection.problem == nil, hasLimits || index != .missing else { return }
         guard hasLines || clock.now >= nextPoll else { return }

@@ -119,21 +119,16 @@ final class Parking: EngineComponent {
 
     /// Parks the messages of one queue, and retries until each is parked, kept in memory or requeued.
     private func park(_ messages: [Message], in lane: Lane) async {
-        var remaining = messages.map(announce)[...]
+        var remaining = messages.map(announce)
         var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
         while !remaining.isEmpty {
-            let retries = await intake.parts.mover.attemptMove(of: remaining.count, in: lane) { granted in
-                defer { remaining = remaining.dropFirst(granted) }
-                return await attempt(remaining.prefix(granted))
-            }
-            guard !retries.isEmpty else { continue }
-            remaining = (retries + remaining)[...]
-            await backoff.sleep(clock)
+            remaining = await attempt(remaining)
+            if !remaining.isEmpty { await backoff.sleep(clock) }
         }
     }
 
     /// Makes one attempt to park messages, and returns those that have to be sent again.
-    private func attempt(_ messages: ArraySlice<Message>) async -> [Message] {
+    private func attempt(_ messages: [Message]) async -> [Message] {
         var current: [Message] = []
         for item in messages {
             // The broker redelivers the messages of a closed connection.

@@ -115,10 +115,11 @@ final class SchedulerDriver: Sendable {
             return
         }
         hasWarnedOfFullWindow.store(true, ordering: .relaxed)
+        let requirement = pool.mayMove ? "" : "use a Redis result backend, and "
         intake.logger.warning(
             """
             tasks that wait for their rate_limit fill the prefetch window, so other tasks wait behind them, as under \
-            Celery; to let them wait in a queue of their own, give task \(task) the option \
+            Celery; to let them wait in a queue of their own, \(requirement)give task \(task) the option \
             chard={"rate_limit_scope": "worker"}
             """
         )

@@ -21,7 +21,7 @@ struct WaitingLines: Sendable {
             window: Int(lane.window),
             widensFrom: lane.mayYield && (1..<Scheduler.widePlaces).contains(prefetch) ? prefetch : nil,
             // A pause parks a partition's messages too, so that those of other keys go on.
-            mayPark: lane.mayPark || lane.isPartition,
+            mayPark: pool.mayMove && (lane.mayPark || lane.isPartition),
             readsAhead: lane.readsAhead.load(ordering: .relaxed),
             isOrdered: lane.isPartition,
             hasTurns: hasTurns,

@@ -65,7 +65,7 @@ package struct WaitingTaskReturn: EngineComponent {
     }
 
     private func returnTasks(of lane: Lane) async throws {
-        guard lane.queue.broadcast == nil, !lane.isPartition else { return }
+        guard pool.mayMove, lane.queue.broadcast == nil, !lane.isPartition else { return }
         var count = 0
         defer {
             if count > 0 { logger.notice("returned \(count.counted("waiting task")) to queue \(lane.queue.name)") }

@@ -30,7 +30,8 @@ extension Intake {
     /// Removes the messages that have not started, of one queue or of all. The caller requeues them, unless the broker
     /// has done so.
     package func removeWaiting(lane queueIndex: Int?) -> [Delivery] {
-        parts.pool.runners.removeWaiting(lane: queueIndex, isAll: true).map {
+        parts.verdicts.postponement.waits.endObsolete()
+        return parts.pool.runners.removeWaiting(lane: queueIndex, isAll: true).map {
             Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
         }
     }

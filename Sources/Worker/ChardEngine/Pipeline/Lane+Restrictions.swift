@@ -12,6 +12,13 @@ extension Lane {
     /// pass to another consumer or be deleted, or could drop a requeued message.
     var mayYield: Bool { isShared && !queue.isAutoDeleted && mayPark }
 
+    /// Whether a new consumer may take the place of the current one. It may not if the queue would pass to another
+    /// worker, or be deleted.
+    var mayReplaceConsumer: Bool {
+        let hasSingleConsumer = isPartition || queue.arguments["x-single-active-consumer"] == .bool(true)
+        return queue.broadcast != nil || !(hasSingleConsumer || queue.isAutoDeleted)
+    }
+
     /// Records whether the broker applies a TTL, a maximum length or a single active consumer to the queue.
     ///
     /// - Returns: Whether that has changed.

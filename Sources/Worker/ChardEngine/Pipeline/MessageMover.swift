@@ -7,7 +7,7 @@ import Synchronization
 /// Replaces messages that have not started with copies, in their own queue or in its turn queue.
 ///
 /// Unlike a requeue, that does not mark them as redelivered, and does not count against a quorum queue's delivery
-/// limit.
+/// limit. Use it only if ``WorkerPool/mayMove``.
 struct MessageMover: EngineComponent {
     private typealias Move = (run: TaskRun, copy: BrokerMessage)
 
@@ -21,31 +21,11 @@ struct MessageMover: EngineComponent {
 
     let resources: EngineResources
     let holdingQueues: BrokerHoldingQueues
-    let window = MoveWindow()
-
-    /// Runs one attempt to move messages, when the queue's ``MoveWindow`` has room. Every move must go through it.
-    ///
-    /// - Parameter attempt: Publishes at most `granted` copies, and puts the acknowledgements into the outbox.
-    func attemptMove<Value>(
-        of count: Int,
-        in lane: Lane,
-        _ attempt: (_ granted: Int) async throws -> Value
-    ) async rethrows -> Value {
-        defer { outbox.flush() }
-        guard resources.tokens.needsClaims, celery.workerStore == nil else { return try await attempt(count) }
-
-        let granted = await window.acquire(upTo: count, lane: lane.index)
-        defer { window.release(granted, lane: lane.index) }
-        let value = try await attempt(granted)
-        // The connection's thread sends the outbox in the same iteration in which it replies.
-        await broker.waitForRequests()
-        return value
-    }
 
     /// Whether a message should be requeued instead of moved. A shutdown does not wait to move the messages of a delay
-    /// queue, because the broker moves them if they are requeued.
+    /// queue, because the broker moves them if they are requeued. Nor does it begin a move that a kill could double.
     func isLeftToBroker(_ run: TaskRun) -> Bool {
-        run.delivery.frame.origin == .delayQueue && broker.isDraining.load(ordering: .relaxed)
+        (run.delivery.frame.origin == .delayQueue || !pool.mayMove) && broker.isDraining.load(ordering: .relaxed)
     }
 
     /// Replaces messages with copies, and retries until each copy is confirmed or its message has been requeued.
@@ -109,26 +89,18 @@ struct MessageMover: EngineComponent {
     /// Publishes each copy once, and acknowledges the originals of those that have arrived.
     private func publishOnce(_ moves: [Move], in lane: Lane, toTurnQueue: Bool) async -> AttemptResult {
         var result = AttemptResult()
-        var remaining = moves.indices[...]
-        while !remaining.isEmpty {
-            await attemptMove(of: remaining.count, in: lane) { granted in
-                var indices: [Int] = []
-                // The broker has requeued the messages of a channel that was closed during the wait.
-                for index in remaining.prefix(granted) where moves[index].run.delivery.isCurrent {
-                    let run = moves[index].run
-                    if isLeftToBroker(run) { result.unsent.append(run) } else { indices.append(index) }
-                }
-                remaining = remaining.dropFirst(granted)
-                guard !indices.isEmpty else { return }
-
-                let copies = indices.map { moves[$0].copy }
-                let errors = await publish(copies, declaringLike: toTurnQueue ? lane.queue : nil)
-                for (position, index) in indices.enumerated() {
-                    result.failures[index] = errors[position]
-                    if errors[position] == nil { outbox.append(Outbox.Item(moves[index].run, .acknowledge)) }
-                }
-            }
+        var indices: [Int] = []
+        for (index, move) in moves.enumerated() where move.run.delivery.isCurrent {
+            if isLeftToBroker(move.run) { result.unsent.append(move.run) } else { indices.append(index) }
         }
+        guard !indices.isEmpty else { return result }
+
+        let errors = await publish(indices.map { moves[$0].copy }, declaringLike: toTurnQueue ? lane.queue : nil)
+        for (position, index) in indices.enumerated() {
+            result.failures[index] = errors[position]
+            if errors[position] == nil { outbox.append(Outbox.Item(moves[index].run, .acknowledge)) }
+        }
+        outbox.flush()
         return result
     }
 
@@ -148,4 +120,10 @@ struct MessageMover: EngineComponent {
         }
         return Dictionary(failures.map { ($0.index, $0.error) }) { first, _ in first }
     }
+}
+
+extension Celery {
+    /// Whether a move survives a kill. A worker that is killed between the publish and the acknowledgement leaves both
+    /// the message and its copy in the broker, and only Redis can distinguish them from two identical messages.
+    var movesSafely: Bool { broker.capabilities.contains(.deduplication) || workerStore != nil }
 }

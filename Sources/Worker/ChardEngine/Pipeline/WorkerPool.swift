@@ -31,6 +31,12 @@ package final class WorkerPool: WorkerComponent {
     package let lentSlots = Atomic<Int>(0)
     /// How many messages wait in memory, until their time or in a line.
     package let heldCount = Atomic<Int>(0)
+    /// Whether a message may be replaced with a copy. See `Celery.movesSafely`.
+    let mayMove: Bool
+    /// The countdowns that wait in memory with a place of their own, by the queue's index.
+    private let countdowns = Mutex<[Int: HeldCountdowns]>([:])
+    /// Their number in all queues, which is cheaper to read.
+    let countdownCount = Atomic<Int>(0)
     /// Celery's `worker_disable_prefetch`.
     private let disablesPrefetch: Bool
     /// How many Python tasks are running. They are counted only if `disablesPrefetch` is set.
@@ -48,6 +54,7 @@ package final class WorkerPool: WorkerComponent {
         self.broker = broker
         let celery = context.celery
         let configuration = context.configuration
+        mayMove = celery.movesSafely
         let lanes = configuration.consumedQueues.enumerated().map { index, queue in
             Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
@@ -226,11 +233,47 @@ package final class WorkerPool: WorkerComponent {
         guard let largestPrefetch = lanes.map({ Int($0.prefetch) - $0.keptPlaces }).max(), largestPrefetch > 0 else {
             return 0
         }
-        return UInt16(clamping: lanes.reduce(largestPrefetch) { $0 + $1.keptPlaces })
+        let held = countdowns.withLock { all in lanes.reduce(0) { $0 + (all[$1.index]?.count ?? 0) } }
+        let limit = lanes.reduce(largestPrefetch) { $0 + $1.keptPlaces }
+        // Like Celery, the worker lifts a limit that countdowns have raised beyond AMQP's largest.
+        return held == 0 ? UInt16(clamping: limit) : UInt16(exactly: limit + held) ?? 0
     }
 
-    /// Whether another message may wait in memory. Held messages count against the prefetch, so they may use only half
-    /// of it, or other tasks could not arrive.
+    /// Records that a countdown waits in memory, and must not keep other messages out.
+    func addCountdown(in lane: Lane) -> HeldCountdowns.Window {
+        let window = countdowns.withLock { $0[lane.index, default: HeldCountdowns()].add() }
+        countdownCount.add(1, ordering: .relaxed)
+        broker.submit(.adjust(lane))
+        return window
+    }
+
+    func removeCountdown(from window: HeldCountdowns.Window, in lane: Lane) {
+        countdowns.withLock { $0[lane.index]?.remove(from: window) }
+        countdownCount.subtract(1, ordering: .relaxed)
+        if sharesPrefetch(lane) { broker.submit(.adjust(lane)) }
+    }
+
+    /// Gives a queue a new consumer if countdowns crowd its window, and the worker has nothing else to start.
+    ///
+    /// - Returns: Whether the window is still crowded.
+    func makeRoomBesideCountdowns(in lane: Lane) -> Bool {
+        let prefetch = Int(lane.window)
+        let slots = lane.slots
+        let isCrowded = countdowns.withLock { $0[lane.index]?.crowds(prefetch: prefetch, slots: slots) ?? false }
+        guard isCrowded, lane.mayReplaceConsumer else { return false }
+
+        // A new consumer gets a whole window, in addition to the messages that are here.
+        let load = runners.load(lane: lane.index)
+        let isFullOfRateLimited = lane.rateLimitedCount.load(ordering: .relaxed) >= prefetch
+        guard load.freeSlots > 0, load.waiting == 0, !isFullOfRateLimited else { return true }
+        countdowns.withLock { $0[lane.index]?.startWindow() }
+        lane.generation.add(1, ordering: .relaxed)
+        broker.submit(.adjust(lane))
+        return false
+    }
+
+    /// Whether another message may wait briefly in memory. Such messages count against the prefetch, so they may use
+    /// only half of it, or other tasks could not arrive.
     func mayHold(in lane: Lane) -> Bool {
         let window = Int(lane.window)
         return heldCount.load(ordering: .relaxed) < (window == 0 ? Self.maxHeldWithoutWindow : window / 2)

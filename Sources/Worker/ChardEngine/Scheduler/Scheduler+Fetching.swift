@@ -109,7 +109,7 @@ extension Scheduler {
     mutating func returnFetchedIfExpired(_ line: inout Line) {
         guard now >= expiry(ofFetchedIn: line) ?? .distantFuture else { return }
         let entries = removeFetched(of: &line)
-        if line.resources.isEmpty {
+        if line.resources.isEmpty || !facts(of: line.key.lane).mayPark {
             actions.append(.requeue(entries, lane: line.key.lane))
         } else {
             park(entries, &line)
