@@ -18,8 +18,7 @@ from test_settings import check, isolated, make, mentions, parse  # noqa: F401
 # ruff: noqa: F811
 
 SENTINELS = "sentinel://:p@a/1;sentinel://:p@b:26380/1"
-#: redis-py checks the hostname by default since version 6.
-VERIFIED = "ssl_cert_reqs=required" + ("" if redis.VERSION >= (6,) else "&ssl_check_hostname=false")
+VERIFIED = "ssl_cert_reqs=required"
 
 
 def on_redis(options=None, **settings):
@@ -43,7 +42,9 @@ def test_redis_defaults_need_no_notes(check):
         ),
         ({"broker_user": "u", "broker_password": "p;"}, "redis://u:p%3B@r:6379/0"),
         ({"broker_url": "redis+socket://:p@/run/r.sock?virtual_host=2"}, "redis+socket:///run/r.sock?virtual_host=2&password=p"),
-        ({"broker_url": "rediss://r"}, "rediss://r:6379/0?ssl_cert_reqs=none"),
+        ({"broker_url": "rediss://r"}, f"rediss://r:6379/0?{VERIFIED}"),
+        ({"broker_url": "rediss://r?ssl_cert_reqs=none"}, "rediss://r:6379/0?ssl_cert_reqs=none"),
+        ({"broker_use_ssl": {"ssl_check_hostname": False}}, f"rediss://r:6379/0?{VERIFIED}&ssl_check_hostname=false"),
         ({"broker_use_ssl": {"ssl_cert_reqs": None}}, "rediss://r:6379/0?ssl_cert_reqs=none"),
         ({"broker_use_ssl": {"ssl_ca_data": "a+\n"}}, f"rediss://r:6379/0?{VERIFIED}&ssl_ca_data=a%2B%0A"),
         ({"broker_use_ssl": {"ssl_ca_certs": "/ca"}}, f"rediss://r:6379/0?{VERIFIED}&ssl_ca_certs=%2Fca"),

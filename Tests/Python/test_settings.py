@@ -206,11 +206,15 @@ def test_failover(check: Check, urls: object) -> None:
     assert (broker["urls"], broker["failover"], broker["heartbeat"]) == (["amqp://a//", "amqp://b//"], "shuffle", 7)
 
 
-def test_tls_is_as_strict_as_the_apps(check: Check) -> None:
+def test_tls_is_verified_unless_the_app_opts_out(check: Check) -> None:
     def tls(options: object) -> object:
         return check(make(broker_url="amqp://r", broker_use_ssl=options)).settings["broker"].get("tls")
 
-    assert tls(True) == {"verify_hostname": False}
+    assert tls(True) is None
+    assert tls({"ssl_version": ssl.PROTOCOL_TLSv1_2}) is None
+    assert tls({"cert_reqs": ssl.CERT_REQUIRED, "ca_certs": __file__}) == {"ca": __file__}
+    assert tls({"context": {"cafile": __file__}}) == {"ca": __file__}
+    assert tls({"context": {"check_hostname": False}}) == {"verify_hostname": False}
     assert tls({"server_hostname": None}) is None
     assert tls({"server_hostname": None, "tls_minimum_version": ssl.TLSVersion.TLSv1_3}) == {"min_version": "1.3"}
     assert tls({"cert_reqs": ssl.CERT_NONE}) == {"verify": False}

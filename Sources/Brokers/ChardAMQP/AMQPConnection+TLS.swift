@@ -71,10 +71,15 @@ extension AMQPConnection {
 
     /// Describes a TLS error together with the setting that is likely to fix it.
     static func explain(_ error: TLSError) -> String {
-        switch error.cause {
-        case .authority: "\(error); set broker.tls.ca to the broker's CA"
-        case .date: "\(error); renew the broker's certificate, or check this machine's clock"
-        case .name: "\(error); use a name from the certificate in the URL"
+        let optOut = "to skip verification, set broker.tls.verify to false (CHARD_BROKER_TLS_VERIFY)"
+        return switch error.cause {
+        case .authority: "\(error); set broker.tls.ca to the broker's CA (CHARD_BROKER_TLS_CA); \(optOut)"
+        case .date: "\(error); renew the broker's certificate, or check this machine's clock; \(optOut)"
+        case .name:
+            """
+            \(error); use a name from the certificate in the URL; to accept any name from the CA in broker.tls.ca, \
+            set broker.tls.verify_hostname to false (CHARD_BROKER_TLS_VERIFY_HOSTNAME)
+            """
         case .refusal: "\(error); check the client certificate and min_version in broker.tls"
         case .noTLS: "\(error); check that the port is the broker's AMQP port for TLS (default 5671)"
         case .other: "TLS error: \(error)"

@@ -96,11 +96,14 @@ extension RedisSocket {
 
 extension RedisSocket.Failure {
     init(_ error: TLSError) {
+        let optOut = "; to skip verification, set ssl_cert_reqs=none in the URL"
         let advice =
             switch error.cause {
-            case .authority: "; set ssl_ca_certs to the CA that signed it, or tls.ca"
-            case .date: "; renew the server's certificate"
-            case .name: "; use a host name that the certificate lists, or set ssl_check_hostname=false"
+            case .authority: "; set ssl_ca_certs to the CA that signed it, or tls.ca (CHARD_TLS_CA)" + optOut
+            case .date: "; renew the server's certificate" + optOut
+            case .name:
+                "; use a host name that the certificate lists; to accept any name from the CA in ssl_ca_certs or "
+                    + "tls.ca, set ssl_check_hostname=false in the URL"
             case .refusal: "; check the client certificate (ssl_certfile and ssl_keyfile) or the tls block"
             case .noTLS: "; if the server does not use TLS, use redis:// or remove ssl=true"
             case .other: ""

@@ -278,8 +278,9 @@ def test_unusable_files_are_read_again(certified, worker, queue, vhost, make_app
     key.write_text("-----BEGIN")
     process = worker(queue, broker=url, top={"broker": settings}, program=[CHARD, "worker"], wait=False)
     process.wait_for_log(f"{key}: ", 60)
-    shutil.copy(block["key"], key)
+    # In this order, because a failed verification may end the startup.
     shutil.copy(block["ca"], ca)
+    shutil.copy(block["key"], key)
     process.wait_ready()
     result = make_app(queue, broker=vhost).send_task("data.processing.checksum", kwargs={"text": "abc"})
     assert result.get(timeout=60)["size"] == 3

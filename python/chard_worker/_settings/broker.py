@@ -99,7 +99,7 @@ def _server(app: Celery, url: str) -> dict[str, Any]:
     server["hostname"] = server.get("hostname") or "localhost"
     server["ssl"] = server.get("ssl") or "amqps" in (scheme, conf.broker_transport)
     if server["ssl"]:
-        server["ssl"] = tls.broker_options(server["ssl"], server["hostname"])
+        server["ssl"] = tls.broker_options(server["ssl"])
 
     server["login_method"] = str(tls.login_method(server.get("login_method")) or "PLAIN").upper()
     if server["login_method"] not in ("PLAIN", "AMQPLAIN", "EXTERNAL"):

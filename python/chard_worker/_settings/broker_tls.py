@@ -14,7 +14,7 @@ _PROTOCOLS = (ssl.PROTOCOL_TLS_CLIENT, ssl.PROTOCOL_TLS, ssl.PROTOCOL_TLSv1_2)
 def translate(given: object, host: str, report: Report) -> dict[str, Any]:
     """Returns the `broker.tls` section, or raises `Unsupported` for an option that Chard cannot honour.
 
-    Checks the broker's certificate as strictly as the app does.
+    `given` comes from `tls.broker_options`, so the worker checks the certificate as the app's own connections do.
     """
     if not isinstance(given, Mapping | bool | int | str):
         raise Unsupported(
@@ -25,12 +25,7 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
     options = dict(given) if isinstance(given, Mapping) else {}
     # kombu reads a server_hostname of None as "the URL's host".
     name = (options.pop("server_hostname") or host) if "server_hostname" in options else None
-    # Parameters from a URL have the prefix.
-    options = {
-        key if key == "ssl_version" else key.removeprefix("ssl_"): value
-        for key, value in options.items()
-        if value is not None and key not in _WITHOUT_EFFECT
-    }
+    options = {key: value for key, value in options.items() if value is not None and key not in _WITHOUT_EFFECT}
     options |= _context(options.pop("context", {}))
 
     protocol = options.pop("ssl_version", ssl.PROTOCOL_TLS_CLIENT)
@@ -42,8 +37,7 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
         del options["tls_maximum_version"]
 
     checks_name = bool(options.pop("check_hostname", name is not None))
-    default_requirement = ssl.CERT_REQUIRED if checks_name or protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_NONE
-    verifies = options.pop("cert_reqs", default_requirement) != ssl.CERT_NONE
+    verifies = options.pop("cert_reqs", ssl.CERT_REQUIRED) != ssl.CERT_NONE
     ca_file, certificate, key = (options.pop(option, None) for option in ("ca_certs", "certfile", "keyfile"))
     if options:
         raise Unsupported(
@@ -79,7 +73,7 @@ def _context(context: object) -> dict[str, Any]:
         for key, value in context.items()
         if value is not None and key != "purpose"
     }
-    return {"check_hostname": False} | options if context else {}
+    return options
 
 
 def _files(report: Report, **paths: str | os.PathLike[str] | None) -> dict[str, Any]:

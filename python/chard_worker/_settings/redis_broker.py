@@ -18,8 +18,6 @@ from .values import present
 _PARTS = {"transport", "hostname", "port", "userid", "password", "virtual_host", "ssl"}
 #: kombu accepts these in a URL, and its Redis transport does not use them.
 _WITHOUT_EFFECT = {"connect_timeout", "heartbeat", "insist", "login_method"}
-#: kombu's options for a `rediss://` URL that has none.
-_UNVERIFIED = {"ssl_cert_reqs": ssl.CERT_NONE}
 _NO_PROVIDER = "Chard cannot call a credential provider for the broker's password; put the password in broker_url"
 
 
@@ -182,7 +180,7 @@ def _tls(given: object, transport: str | None, report: Report) -> dict[str, Any]
     if not given and transport != "rediss":
         return {}
 
-    options = tls.redis_broker_options(given if given and isinstance(given, Mapping) else _UNVERIFIED)
+    options = tls.redis_broker_options(given if given and isinstance(given, Mapping) else {})
     if others := sorted(name for name in options if not name.startswith("ssl_")):
         raise Unsupported(
             f"Chard cannot honour {', '.join(others)} in broker_use_ssl; on Redis, use ssl_cert_reqs, ssl_ca_certs, "

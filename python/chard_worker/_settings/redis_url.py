@@ -9,6 +9,7 @@ from urllib.parse import quote, urlencode
 
 from celery import Celery
 
+from .._patches.tls import UNVERIFIED
 from .report import Unsupported
 from .urls import authority
 from .values import number, present
@@ -86,9 +87,9 @@ def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
     """Converts redis-py's `ssl_` arguments to query parameters."""
     given = {key: value for key, value in params.items() if key.startswith("ssl_") and value is not None}
     oldest = given.pop("ssl_min_version", None)
-    verifies = given.pop("ssl_cert_reqs", None) not in (ssl.CERT_NONE, "none", "CERT_NONE")
+    verifies = given.pop("ssl_cert_reqs", ssl.CERT_REQUIRED) not in UNVERIFIED
     query: dict[str, Any] = {"ssl_cert_reqs": "required" if verifies else "none"}
-    if not given.pop("ssl_check_hostname", _checks_hostname_by_default()) and verifies:
+    if not given.pop("ssl_check_hostname", True) and verifies:
         query["ssl_check_hostname"] = "false"
     if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         query["ssl_min_version"] = int(ssl.TLSVersion.TLSv1_3)
@@ -119,12 +120,6 @@ def _pem(data: str | bytes) -> str:
         text = text + ssl.DER_cert_to_PEM_cert(rest[:end])
         rest = rest[end:]
     return text
-
-
-def _checks_hostname_by_default() -> bool:
-    import redis
-
-    return int(redis.__version__.split(".")[0]) >= 6
 
 
 def _sentinels(options: Mapping[str, Any], tls: Mapping[str, Any] | None, mask: str | None) -> dict[str, Any]:

@@ -38,14 +38,11 @@ extension SecurityFinding {
             )
         }
         guard tls.verifiesHostname else {
-            let isRabbitMQ = setting == "broker" && !isRedisBroker
-            let appAdvice = isRabbitMQ ? ", or with -A set server_hostname in broker_use_ssl" : ""
             return Self(
                 level,
                 setting,
                 "the server's name is not verified, so any certificate from the same CA is accepted",
-                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca" + appAdvice
-                    + "; see docs/security/tls.md"
+                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca; see docs/security/tls.md"
             )
         }
 

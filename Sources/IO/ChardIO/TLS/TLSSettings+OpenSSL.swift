@@ -97,6 +97,12 @@ extension TLSError {
         }
     }
 
+    /// Whether an error's description contains one that `init(verdict:host:)` has made.
+    package static func isFailedVerification(_ description: String) -> Bool {
+        description.contains("the certificate is not valid for ")
+            || description.contains("the certificate is not trusted: ")
+    }
+
     /// The TLS error that another library's last call left in this thread, if any.
     package static func pending() -> TLSError? { ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_SSL ? last() : nil }
 }

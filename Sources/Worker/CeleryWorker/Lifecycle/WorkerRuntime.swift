@@ -30,6 +30,7 @@ package final class WorkerRuntime: Sendable {
     ///   - isChard: Whether the program is `chard` itself, which has no Swift tasks of a user.
     func run(services: [any Service], isChard: Bool = false) async throws {
         do {
+            try await CertificateCheck(celery: celery).run()
             try await companion?.begin(worker)
             worker.onStop { [companion] in Task { await companion?.withdraw() } }
             if try await passImageGuard(isChard: isChard) {
