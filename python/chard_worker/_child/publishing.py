@@ -3,8 +3,11 @@
 The worker waits for the broker's confirm, outlasts an outage, and gives each message a token, so that sending it again
 runs its task once. `PythonPublisher.swift` is the other side.
 
-This applies to what continues the task: its retry, its replacement and its workflow. What the task's own code sends is
-left to kombu and the app's settings.
+* What continues the task waits for its confirm: its retry, its replacement and its workflow.
+* What the task's own code sends to RabbitMQ waits only before the task's outcome is stored. See `sends.py`.
+* What the worker cannot send to RabbitMQ, such as a message for another broker, is confirmed by kombu, with a token.
+
+On Redis, kombu sends the last two kinds unchanged, because it waits for each reply.
 """
 
 import contextlib
@@ -12,21 +15,20 @@ import functools
 import json
 import os
 import sys
-import threading
+from collections.abc import Callable, Iterable
 from types import FrameType
 from typing import Any
 
-import amqp
-from amqp.exceptions import MessageNacked
 from celery.utils.log import get_logger
 from kombu import Connection, Exchange, Producer, Queue, pools
 from kombu.exceptions import OperationalError
-from kombu.utils import json as kombu_json
 
 from .._common.job import Job, current_job
 from .._patches import tracer
 from .._runtime.calls import call_ids
 from .._settings import declarations
+from . import sends
+from .producers import ConnectedRecorder, Recorder, TokenProducer
 
 logger = get_logger("chard.broker")
 #: A plugin's exchange, such as x-delayed-message, reports every message as unroutable.
@@ -40,32 +42,61 @@ def install(app: Any) -> None:
     """Patches kombu's `Producer.publish`. Call it in the process that runs the tasks."""
     original = Producer.publish
     pid = os.getpid()
-    own_broker = functools.cache(lambda: _broker_address(app.connection_for_read()))
+    own_connection = functools.cache(app.connection_for_read)
 
     @functools.wraps(original)
     def publish(producer: Any, *args: Any, **options: Any) -> Any:
-        job = current_job.get()
         headers = options.get("headers")
-        # A process that the task has forked shares its socket to the worker.
-        if job is None or not headers or "task" not in headers or job.has_ended or os.getpid() != pid:
+        # A process that the task has forked shares the sockets of its parent.
+        if not headers or "task" not in headers or os.getpid() != pid:
             return original(producer, *args, **options)
 
         connection = producer.connection
         driver = connection.transport.driver_type if connection else None
-        is_redis = driver == "redis"
-        if driver not in ("redis", "amqp") or not _continues_task(job, headers):
+        if driver not in ("redis", "amqp"):
             return original(producer, *args, **options)
-        if _broker_address(connection) == own_broker() and _may_call(job, headers):
-            recorder = _Recorder(producer, is_redis)
-            original(recorder, *args, **{**options, "retry": False})
-            with contextlib.suppress(_Undeclarable):
-                return _send(job, recorder, options.get("exchange"))
+
+        job = current_job.get()
+        is_redis = driver == "redis"
+        if job and job.is_traced and _continues_task(job, headers):
+            is_own_broker = _broker_address(connection) == _broker_address(own_connection())
+            if is_own_broker and sends.may_call(job, from_any_thread=headers.get("id") == job.request["id"]):
+                recorder = Recorder(producer, is_redis)
+                original(recorder, *args, **{**options, "retry": False})
+                with contextlib.suppress(_Undeclarable):
+                    return _send(job, recorder, options.get("exchange"))
+        elif job and not is_redis and sends.may_send(job) and _worker_can_replace(producer, own_connection()):
+            recorder = ConnectedRecorder(producer)
+            original(recorder, *args, **options)
+            if _hand_over(job, recorder, options):
+                return None
+
         if is_redis:
             return original(producer, *args, **options)
-        with pools.producers[_with_confirms(connection)].acquire(block=True) as confirming_producer:
-            return original(confirming_producer, *args, **options)
+        return _publish_confirmed(producer, lambda confirming: original(confirming, *args, **options))
 
     Producer.publish = publish
+
+
+def _worker_can_replace(producer: Any, own_connection: Any) -> bool:
+    """Returns whether the app would see no difference if the worker wrote this producer's messages."""
+    connection = producer.connection
+    # The app expects the broker's answer from the call that sends.
+    if producer.on_return or connection.transport_options.get("confirm_publish"):
+        return False
+    if "_chard_is_own" not in vars(connection):
+        # A list of URLs is compared whole, including its users.
+        is_same_user = bool(connection.alt) or (connection.userid or "guest") == (own_connection.userid or "guest")
+        connection._chard_is_own = is_same_user and _broker_address(connection) == _broker_address(own_connection)
+    return bool(connection._chard_is_own)
+
+
+def _publish_confirmed(producer: Any, publish: Callable[[Any], Any]) -> Any:
+    """Calls `publish` with a producer for the same broker that adds a token and waits for the confirm."""
+    if producer.on_return or producer.connection.transport_options.get("confirm_publish"):
+        return publish(TokenProducer(producer))
+    with pools.producers[_with_confirms(producer.connection)].acquire(block=True) as confirming:
+        return publish(TokenProducer(confirming))
 
 
 def _with_confirms(connection: Any) -> Any:
@@ -76,37 +107,6 @@ def _with_confirms(connection: Any) -> Any:
 
 class _Undeclarable(Exception):
     """Only kombu can declare the message's queue."""
-
-
-class _Recorder(Producer):  # type: ignore[misc]
-    """A producer that is its own channel, and keeps what kombu would send to the broker."""
-
-    def __init__(self, producer: Any, is_redis: bool) -> None:
-        self.__dict__.update(vars(producer), _channel=self, _batch_local=None, __connection__=producer.connection)
-        self.is_redis = is_redis
-        self.declared: list[Any] = []
-
-    def maybe_declare(self, entity: Any, *_args: Any, **_options: Any) -> None:
-        self.declared.append(entity)
-
-    def prepare_message(
-        self, body: Any, priority: Any, content_type: str, encoding: str, headers: Any, properties: dict[str, Any]
-    ) -> None:
-        codec = "utf-8" if self.is_redis or not encoding else encoding
-        self.body = body.encode(codec) if isinstance(body, str) else bytes(body)
-        self.headers = headers
-        self._fields = (priority, content_type, encoding, properties)
-
-    def basic_publish(self, _message: None, exchange: str, routing_key: str, **_options: Any) -> None:
-        self.route = exchange or "", routing_key or ""
-        priority, content_type, encoding, properties = self._fields
-        if self.is_redis:
-            fields = {"content-type": content_type, "content-encoding": encoding, "headers": self.headers}
-            text = kombu_json.dumps({"body": "", **fields, "properties": {**properties, "priority": priority or 0}})
-            self.properties = text.encode()
-        else:
-            fields = {"content_type": content_type, "content_encoding": encoding, "application_headers": self.headers}
-            self.properties = amqp.Message(priority=priority, **fields, **properties)._serialize_properties()
 
 
 def _continues_task(job: Job, headers: dict[str, Any]) -> bool:
@@ -135,30 +135,56 @@ def _is_sent_by_celery() -> bool:
 def _broker_address(connection: Any) -> tuple[object, ...]:
     """Returns a value that is equal for all connections that reach the same queues."""
     info = connection.info()
-    servers = sorted(connection.alt) or (info["hostname"], info["port"], info["virtual_host"])
+    # kombu replaces this name when it connects.
+    host = "127.0.0.1" if info["hostname"] == "localhost" else info["hostname"]
+    servers = sorted(connection.alt) or (host, info["port"], info["virtual_host"])
     return info["transport"], servers, [connection.transport_options.get(name) for name in _ADDRESS_OPTIONS]
 
 
-def _may_call(job: Job, headers: dict[str, Any]) -> bool:
-    """Returns whether the current code may use the job's socket to the worker.
-
-    It may not outside the tracer, in a thread that can outlive the tracer, or in a signal handler that has interrupted
-    another call.
-    """
-    thread = threading.get_ident()
-    if not job.is_traced or getattr(job.pool, "caller", None) == thread:
-        return False
-    if thread == job.thread or headers.get("id") == job.request["id"]:
-        return True
-    # Not imported here, because it would add to the memory of every child.
-    if job.run and job.run.task:
-        with contextlib.suppress(RuntimeError):
-            return sys.modules["asyncio"].current_task() is job.run.task
-    return False
+def _hand_over(job: Job, message: Recorder, options: dict[str, Any]) -> bool:
+    """Has the worker publish a message of the task's own code. Returns False if the job has ended meanwhile."""
+    exchange_name = message.route[0]
+    exchanges = [options.get("exchange"), *(other for queue in message.declared for other in _exchanges_of(queue))]
+    # Any other exchange may have no subscriber on purpose.
+    is_direct = not exchange_name or any(other.type == "direct" for other in _named(exchange_name, exchanges))
+    try:
+        described = _describe(message.declared)
+    except _Undeclarable:
+        # kombu has declared them. The worker would only do so again if they had been deleted.
+        described = _describe(())
+    return sends.of(job).add(job, _fields(message, is_direct or bool(options.get("mandatory")), described))
 
 
-def _send(job: Job, message: _Recorder, exchange: Any) -> None:
+def _fields(message: Recorder, is_mandatory: bool, described: str) -> dict[str, Any]:
+    """Describes a message for `PythonPublisher.Message`."""
+    headers = message.headers
+    retries = headers.get("retries")
+    return {
+        "task": headers["task"],
+        "task_id": str(headers.get("id")),
+        "retries": retries if isinstance(retries, int) else 0,
+        "exchange": message.route[0],
+        "routing_key": message.route[1],
+        "mandatory": is_mandatory,
+        "declarations": described,
+        "is_json": message.is_redis,
+        "attachments": (message.properties, message.body),
+    }
+
+
+def _describe(entities: Iterable[Any]) -> str:
+    try:
+        return json.dumps(declarations.describe(entities))
+    except ValueError:
+        raise _Undeclarable from None
+
+
+def _send(job: Job, message: Recorder, exchange: Any) -> None:
     """Has the worker publish a recorded message. If it is unroutable, declares the app's bindings and tries again."""
+    if job.sends:
+        # It must not overtake what the task has sent before.
+        job.sends.wait(job)
+
     exchange_name, routing_key = message.route
     headers = message.headers
 
@@ -167,35 +193,15 @@ def _send(job: Job, message: _Recorder, exchange: Any) -> None:
     bound = [(queue, other) for queue in queues for other in _exchanges_of(queue) if other.name == exchange_name]
     declared_exchanges = [other for queue in message.declared for other in _exchanges_of(queue)]
     candidates = [exchange, *declared_exchanges, *(other for _, other in bound)]
-    matching = [other for other in candidates if other and isinstance(other, Exchange) and other.name == exchange_name]
+    matching = _named(exchange_name, candidates)
     exchange_type = matching[0].type if matching else None
 
     def publish(entities: list[Any]) -> bool:
-        try:
-            described = json.dumps(declarations.describe(entities))
-        except ValueError:
-            raise _Undeclarable from None
-
-        fields = {"task": headers["task"], "task_id": str(headers.get("id"))}
-        retries = headers.get("retries")
-        reply = job.pool.call(
-            job,
-            {
-                "id": next(call_ids),
-                "name": "publish",
-                **fields,
-                "retries": retries if isinstance(retries, int) else 0,
-                "exchange": exchange_name,
-                "routing_key": routing_key,
-                "mandatory": message.is_redis or not exchange_name or exchange_type in _ROUTING_TYPES,
-                "declarations": described,
-                "is_json": message.is_redis,
-                "attachments": (message.properties, message.body),
-            },
-        )
+        is_mandatory = message.is_redis or not exchange_name or exchange_type in _ROUTING_TYPES
+        fields = _fields(message, is_mandatory, _describe(entities))
+        reply = job.pool.call(job, {"id": next(call_ids), "name": "publish", **fields})
         if reply.get("error"):
-            error = MessageNacked if reply["error"] == "nacked" else OperationalError
-            raise error(f"cannot send {headers['task']}: {reply['text']}")
+            raise sends.error_class(reply)(f"cannot send {headers['task']}: {reply['text']}")
         return bool(reply["value"])
 
     if publish(message.declared):
@@ -212,6 +218,10 @@ def _send(job: Job, message: _Recorder, exchange: Any) -> None:
     if is_retry or has_queue or exchange_type in (None, "direct"):
         raise OperationalError(f"cannot send {headers['task']}: {problem}; check the route, or start its worker")
     logger.warning("Task %s[%s] was dropped: %s", headers["task"], headers.get("id"), problem)
+
+
+def _named(name: str, exchanges: list[Any]) -> list[Any]:
+    return [exchange for exchange in exchanges if exchange and isinstance(exchange, Exchange) and exchange.name == name]
 
 
 def _exchanges_of(entity: Any) -> list[Any]:

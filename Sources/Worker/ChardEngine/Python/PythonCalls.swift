@@ -13,7 +13,7 @@ final class PythonCalls: Sendable {
 
     /// The `name` of a call.
     private enum Name: String {
-        case log, alive, started, children, publish, once, checkpoint, state
+        case log, alive, started, children, publish, send, confirm, once, checkpoint, state
         case lastCheckpoint = "last_checkpoint"
         case backendUnavailable = "backend_unavailable"
         case backendAvailable = "backend_available"
@@ -31,6 +31,8 @@ final class PythonCalls: Sendable {
         var elapsed: Int64?
         /// The tokens for the messages that the task sends. Nil until it sends its retry or a next step.
         var tokens: SendTokens?
+        /// Publishes what the task's own code sends. Nil until the first message.
+        var sends: PythonSends?
     }
 
     private let context: TaskContext
@@ -68,6 +70,8 @@ final class PythonCalls: Sendable {
             serve(id, isImmediate: true, reply: reply) { [self] in
                 try await publish(PythonPublisher.Message(CallFields(call), attachments: attachments))
             }
+        case .send: send(call, attachments: attachments)
+        case .confirm: serve(id, isImmediate: true, reply: reply) { [self] in try await confirmSends() }
         case .once:
             let step = Result { try steps.start(CallFields(call)) }
             serve(id, reply: reply) { try await step.get().value }
@@ -178,6 +182,30 @@ final class PythonCalls: Sendable {
             return tokens.next(id: message.id, task: message.task, retries: message.retries)
         }
         return try await publisher.publish(message, of: run, token: token)
+    }
+
+    /// Starts publishing a message that the task's own code has sent.
+    private func send(_ call: CeleryValue, attachments: [[UInt8]]) {
+        let sends = state.withLock { state in
+            let sends =
+                state.sends
+                ?? PythonSends(PythonSends.WorkerTransport(resources: publisher.resources, run: context.run))
+            state.sends = sends
+            return sends
+        }
+        do {
+            sends.add(try PythonPublisher.Message(CallFields(call), attachments: attachments))
+        } catch {
+            sends.fail(error)
+        }
+    }
+
+    /// Waits until the broker has confirmed those messages. The time limits are paused meanwhile.
+    private func confirmSends() async throws -> CeleryValue {
+        pauseTimeLimits()
+        defer { resumeTimeLimits() }
+        try await state.withLock { $0.sends }?.confirm()
+        return .null
     }
 
     /// Stores a checkpoint. It travels as JSON text, so that Python's encoding is stored unchanged.
