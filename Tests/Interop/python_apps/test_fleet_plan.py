@@ -32,10 +32,15 @@ def test_200_histories_have_every_value_of_the_table(histories):
             assert {getattr(getattr(one, part), name) for one in histories} == set(choices)
     assert {task.batch.kind for one in histories for task in one.tasks.values()} == {*table.WORK, "last"}
     actions = {step.action for one in histories for step in one.steps}
-    assert actions >= {*table.OPERATIONS, "revoke_in_second_app", "purge_in_second_app"}
+    assert actions >= {*table.OPERATIONS, "restart_all", "revoke_in_second_app", "purge_in_second_app"}
     assert all(hasattr(Fleet, action) for action in actions)
     accidents = {(one.accident.kind, one.accident.seconds) for one in histories if one.accident}
-    assert accidents == {(kind, seconds) for kind, lengths in table.ACCIDENTS.items() for seconds in lengths}
+    assert accidents == {
+        (variant, seconds)
+        for kind, lengths in table.ACCIDENTS.items()
+        for variant in table.VARIANTS.get(kind, [kind])
+        for seconds in lengths
+    }
 
 
 def test_an_outage_lies_between_each_two_timeouts():
@@ -111,6 +116,12 @@ def test_a_fixed_history_on_rabbitmq_has_a_deploy_during_a_countdown() -> None:
     histories = (generate(seed) for seed, broker in runner.FIXED if broker == "rabbitmq")
     deploys = (one for one in histories if one.has("deploy") and one.app.results and not one.accident)
     assert any(batch.countdown > 10 for one in deploys for batch in sent_before(one, "deploy"))
+
+
+def test_a_fixed_history_without_redis_restarts_all_workers_during_a_countdown_and_breaks_a_link() -> None:
+    histories = (generate(seed) for seed, broker in runner.FIXED if broker == "rabbitmq")
+    chosen = (one for one in histories if one.has("restart_all") and suffers(one, "broken_link"))
+    assert any(batch.countdown and not one.app.results for one in chosen for batch in sent_before(one, "restart_all"))
 
 
 def test_the_fixed_histories_use_both_brokers():
@@ -192,6 +203,9 @@ def test_a_task_that_celery_mishandles_is_not_compared(control):
         ("redis", "slow_link", 14, True, False),
         ("redis", "lost_reply", 2, True, False),
         ("rabbitmq", "lost_reply", 2, True, True),
+        ("redis", "broken_link", 2, True, False),
+        ("rabbitmq", "broken_link", 2, True, True),
+        ("rabbitmq", "broken_link", 2, False, False),
     ],
 )
 def test_only_late_acknowledgement_and_a_lost_lease_allow_a_repeat(broker, kind, seconds, acks_late, is_allowed):
@@ -215,6 +229,18 @@ def test_a_busy_worker_may_keep_only_its_prefetch_window_from_an_idle_one(count,
     history = history_of(Batch(0, "long", 1, length=HELD), Batch(1, "short", count))
     control, chard = ([run("0.0", 0, 30), *(run(f"1.{n}", at + n) for n in range(count))] for at in (2, 31))
     assert broken(history, control, chard, workers="ab") == {rule} - {None}
+
+
+@pytest.mark.parametrize(
+    ("results", "long_task_ends", "rule"), [(False, 30, None), (False, 1, "late"), (True, 30, "late")]
+)
+def test_only_a_busy_worker_without_redis_may_keep_due_countdowns(
+    results: bool, long_task_ends: int, rule: str | None
+) -> None:
+    history = history_of(Batch(0, "long", 1, length=HELD), Batch(1, "countdown", 2, countdown=2))
+    history = replace(history, app=replace(history.app, results=results))
+    control, chard = ([run("0.0", 0, long_task_ends), run("1.0", at), run("1.1", at + 1)] for at in (3, 31))
+    assert broken(history, control, chard, "rabbitmq", workers="ab") == {rule} - {None}
 
 
 @pytest.mark.parametrize(("queue", "rule"), [(0, "late"), (1, None)])
@@ -360,10 +386,10 @@ def test_inspect_lists_the_running_tasks_and_one_window(lists: dict[str, list[st
         (1, [], "redis", False, None),
         (0, [], "redis", False, "mislisted"),
         (0, [], "rabbitmq", True, "mislisted"),
-        (0, [], "rabbitmq", False, None),
+        (0, [], "rabbitmq", False, "mislisted"),
     ],
 )
-def test_a_delayed_task_is_listed_after_a_deploy_if_there_is_a_redis(
+def test_a_delayed_task_is_listed_after_a_deploy(
     length: int, scheduled: list[str], broker: str, results: bool, rule: str | None
 ) -> None:
     history = history_of(replace(ONE, countdown=20))

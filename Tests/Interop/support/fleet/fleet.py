@@ -12,7 +12,7 @@ from ..private_redis import PrivateRedis
 from . import table
 from .client import Client
 from .generator import generate
-from .history import Accident
+from .history import Accident, Options
 from .launcher import CELERY, Launched
 from .network import Network
 from .observer import Observer
@@ -174,6 +174,9 @@ class Fleet:
         if release:
             time.sleep(1)
             self.release()
+        self.wait_until_stopped(names, release)
+
+    def wait_until_stopped(self, names: list[str], release: bool) -> None:
         for name in names:
 
             def has_stopped(name=name):
@@ -217,6 +220,15 @@ class Fleet:
         self.stop_workers(release=False)
         self.start_workers(count)
 
+    def restart_all(self, options: Options) -> None:
+        """A deploy that stops all workers and starts their successors at the same moment."""
+        self.options = options
+        self.signal_workers(signal.SIGTERM)
+        names = self.workers
+        self.workers = []
+        self.start_workers(len(names))
+        self.wait_until_stopped(names, release=False)
+
     def roll_back(self):
         """Celery's workers replace the fleet."""
         self.kind = "celery"
@@ -258,7 +270,7 @@ class Fleet:
     def begin(self, accident):
         """Other tests share RabbitMQ, so its stall is one of all links to it. A cut hits the busiest worker."""
         hit = list(self.processes)
-        if accident.kind in ("cut", "lost_reply"):
+        if accident.kind in ("cut", "broken_link", "lost_reply"):
             record = self.record()
             hit = [max(self.workers, key=lambda name: len(record.running(name, time.time())))]
         self.note("begin", workers=hit)
@@ -278,7 +290,7 @@ class Fleet:
         if self.stalls_redis(accident):
             self.redis.thaw()
         else:
-            if accident.kind == "lost_reply":
+            if accident.kind in ("broken_link", "lost_reply"):
                 self.network.change(begin.workers, reset=True)
             self.network.default = {}
             self.network.change(begin.workers, mode="up", rate=0, latency=0)

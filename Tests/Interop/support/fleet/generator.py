@@ -54,7 +54,15 @@ class Generator:
         self.add("release", pause=0)
         self.add("send", Batch(len(self.batches), "last", self.app.queues, queues=tuple(range(self.app.queues))), 0)
         app = replace(self.app, **self.draw(table.LATE_APP))
-        return History(self.seed, app, self.options, tuple(map(self.with_priorities, self.steps)))
+        steps = [self.with_priorities(step) for step in self.steps]
+        variants = self.draw(table.VARIANTS)
+        return History(self.seed, app, self.options, tuple(self.as_variant(step, variants) for step in steps))
+
+    def as_variant(self, step: Step, variants: dict[str, str]) -> Step:
+        if isinstance(step.subject, Accident):
+            kind = step.subject.kind
+            return replace(step, subject=replace(step.subject, kind=variants.get(kind, kind)))
+        return replace(step, action=variants.get(step.action, step.action))
 
     def with_priorities(self, step: Step) -> Step:
         if step.action != "send" or step.subject.kind != "backlog":

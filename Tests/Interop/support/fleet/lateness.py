@@ -9,8 +9,10 @@ RESOLUTION = 0.25
 
 
 class Lateness:
-    def __init__(self, history, control, chard):
+    def __init__(self, history, broker, control, chard):
         self.history = history
+        #: Without Redis, both workers keep a countdown until it has run, even if they are busy when it is due.
+        self.keeps_countdowns = broker == "rabbitmq" and not history.app.results
         self.control = control
         self.chard = chard
         #: For each task, the times between which it was overdue under Chard.
@@ -52,6 +54,8 @@ class Lateness:
             is_held_up = self.is_throttled(worker, task, moment) or self.is_full_of_countdowns(worker, moment)
             if is_ready and len(ahead) < options.slots and not is_held_up:
                 has_free_worker = True
+            elif (is_ready or running) and task.countdown and self.keeps_countdowns:
+                return False
             elif is_ready or running:
                 may_be_prefetched += max(0, options.window - len(running) * options.acks_late)
         return has_free_worker and sum(a <= moment < b for a, b in self.overdue.values()) > may_be_prefetched

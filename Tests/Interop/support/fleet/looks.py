@@ -85,7 +85,7 @@ class Looks:
         record = self._record
         replies = look.lists["scheduled"]
         # A worker that is shutting down is not asked.
-        if set(record.holders(look.since, look.at)) != set(replies) or not self._can_list_delayed(look):
+        if set(record.holders(look.since, look.at)) != set(replies):
             return {}
         listed = set(itertools.chain(*replies.values()))
         delayed = (task for task in self._waiting(look) if task.countdown and record.due(task) > look.at + LASTING)
@@ -95,11 +95,6 @@ class Looks:
             for queue, count in unlisted.items()
             if count > look.lengths[queue]
         }
-
-    def _can_list_delayed(self, look: Line) -> bool:
-        """RabbitMQ cannot list its delayed messages. Without any Redis, only the worker that sent them there can."""
-        has_redis = self._broker == "redis" or self._record.history.app.results
-        return has_redis or all(line.at > look.at for line in self._record.all("leave"))
 
     def _listed_after_end(self, look: Line) -> dict[str, str]:
         def has_ended(tag: str) -> bool:

@@ -38,7 +38,7 @@ class Comparison:
         self.broker = broker
         self.control = control
         self.chard = chard
-        self.lateness = Lateness(history, control, chard)
+        self.lateness = Lateness(history, broker, control, chard)
 
     def findings(self):
         tasks = self.history.tasks.values()
@@ -85,8 +85,9 @@ class Comparison:
         if begin == math.inf:
             return False
         is_on_rabbitmq = self.broker == "rabbitmq"
-        is_cut = accident.kind in ("cut", "lost_reply") or is_on_rabbitmq and accident.server == "broker"
-        is_reset = is_on_rabbitmq and accident.kind == "lost_reply"
+        ends_with_reset = accident.kind in ("broken_link", "lost_reply")
+        is_cut = accident.kind == "cut" or ends_with_reset or is_on_rabbitmq and accident.server == "broker"
+        is_reset = is_on_rabbitmq and ends_with_reset
         return (is_reset or is_cut and end - begin > SHORTEST_FATAL_CUT) and any(
             run.worker in self.chard.last("begin").workers
             and self.chard.workers[run.worker].acks_late

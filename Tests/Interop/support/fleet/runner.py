@@ -20,7 +20,7 @@ from .outcome import KINDS, Outcome
 #: The seeds and brokers of `make test-all`. test_fleet_plan.py checks that they have the situations that matter.
 FIXED = (
     *((seed, "redis") for seed in (140, 194, 1585, 983, 95, 9, 5261, 1479, 4064)),
-    *((seed, "rabbitmq") for seed in (462, 9, 570, 23)),
+    *((seed, "rabbitmq") for seed in (462, 9, 570, 23, 4018)),
 )
 #: Histories mostly wait. Each takes about 200 MB of memory.
 AT_ONCE = int(os.environ.get("CHARD_TEST_FLEETS_AT_ONCE", 24))
