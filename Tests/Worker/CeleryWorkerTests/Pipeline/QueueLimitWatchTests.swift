@@ -63,4 +63,17 @@ struct QueueLimitWatchTests {
         await Self.look(core, at: [queue, Queue(name: "chard.turn.q", effectivePolicy: queue.effectivePolicy)])
         #expect(timeout == nil)
     }
+
+    @Test func aPolicysTimeoutIsKnownAlsoIfItCoversTheHoldingQueues() async throws {
+        let core = try Self.core()
+        let timeouts = core.celery.consumerTimeouts
+        var settings = core.pool.lanes[0].queue
+        #expect(timeouts.timeout(of: settings) == .seconds(1800))
+        settings.arguments["x-consumer-timeout"] = .integer(600_000)
+        #expect(timeouts.timeout(of: settings) == .seconds(600))
+
+        let queue = Queue(name: "q", effectivePolicy: ["consumer-timeout": .integer(60_000)])
+        await Self.look(core, at: [queue, Queue(name: "chard.turn.q", effectivePolicy: queue.effectivePolicy)])
+        #expect(timeouts.timeout(of: settings) == .seconds(60))
+    }
 }
