@@ -1,3 +1,4 @@
+import ChardIO
 import ChardMonitorModel
 import Foundation
 import OrderedCollections
@@ -49,14 +50,14 @@ struct GraphDrawing {
         guard let middle = layout.nodes[node.key] else { return "" }
         let x = middle.x - size.width / 2 + GraphLayout.margin
         let y = middle.y - size.height / 2 + GraphLayout.margin
-        let label = Self.escape("\(node.name), \(words(node))")
+        let label = Escape.html("\(node.name), \(words(node))")
         let style = node.task.map { Format.stateClass($0.drawnState) } ?? Self.gravest(node.states)
         let content = """
             <rect class="node-box" x="\(Self.text(x))" y="\(Self.text(y))" width="\(Self.text(size.width))" \
             height="\(Self.text(size.height))" rx="7"/>\(bar(node, x, y, size))\(node.label.svg(x: x + 14, y: y + 19))\
-            <text class="sub" x="\(Self.text(x + 14))" y="\(Self.text(y + size.height - 11))">\(Self.escape(sub(node)))</text>
+            <text class="sub" x="\(Self.text(x + 14))" y="\(Self.text(y + size.height - 11))">\(Escape.html(sub(node)))</text>
             """
-        let link = Self.escape(prefix + target(node))
+        let link = Escape.html(prefix + target(node))
         return
             "<a href=\"\(link)\" aria-label=\"\(label)\" class=\"node \(style)\"><title>\(label)</title>\(content)</a>"
     }
@@ -88,8 +89,6 @@ struct GraphDrawing {
         let order = ["FAILURE", "STARTED", "RETRY", "RECEIVED", "PENDING", "REVOKED", "REJECTED", "SUCCESS"]
         return Format.stateClass(order.first { states[$0] != nil } ?? "")
     }
-
-    private static func escape(_ text: String) -> String { Sparkline.escape(text) }
 
     private static func text(_ value: Double) -> String { GraphLayout.text(value) }
 }

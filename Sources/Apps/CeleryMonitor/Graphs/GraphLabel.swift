@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The untruncated name in a node of a graph. SVG does not wrap text, so this breaks it where monitor/names.js would.
 struct GraphLabel {
     static let lineHeight = 15.0
@@ -38,9 +40,9 @@ struct GraphLabel {
     func svg(x: Double, y: Double) -> String {
         let left = GraphLayout.text(x)
         let others = lines.dropFirst().map {
-            "<tspan x=\"\(left)\" dy=\"\(Self.lineHeight)\">\(Sparkline.escape(String($0)))</tspan>"
+            "<tspan x=\"\(left)\" dy=\"\(Self.lineHeight)\">\(Escape.html(String($0)))</tspan>"
         }
-        let first = Sparkline.escape(String(lines[0]))
+        let first = Escape.html(String(lines[0]))
         return "<text x=\"\(left)\" y=\"\(GraphLayout.text(y))\">\(first)\(others.joined())</text>"
     }
 }

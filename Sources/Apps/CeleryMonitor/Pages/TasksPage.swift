@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardAdmin
 import ChardHistory
+import ChardIO
 import ChardMonitorModel
 
 /// All tasks of the history, searched by an address that can be kept.
@@ -271,10 +272,10 @@ struct TasksPage: Page {
         func cell(_ style: String, _ html: String?) -> Cell {
             Cell(cellClass: style, cellLabel: column.title, cellHTML: html ?? "")
         }
-        func text(_ style: String, _ text: String?) -> Cell { cell(style, text.map(Sparkline.escape)) }
+        func text(_ style: String, _ text: String?) -> Cell { cell(style, text.map(Escape.html)) }
         func link(_ style: String, _ text: String?, _ path: String?) -> Cell {
             guard let text, let path else { return cell(style, nil) }
-            return cell(style, "<a href=\"\(Sparkline.escape(prefix + path))\">\(Sparkline.escape(text))</a>")
+            return cell(style, "<a href=\"\(Escape.html(prefix + path))\">\(Escape.html(text))</a>")
         }
         func moment(_ time: FormattedTime?) -> Cell {
             cell("nowrap", time.map { "<time datetime=\"\($0.iso)\" title=\"\($0.full)\">\($0.precise)</time>" })
@@ -286,7 +287,7 @@ struct TasksPage: Page {
             return link("name", line.taskName, namePath ?? line.path)
         case .id: return link("mono nowrap", line.shortID, line.path)
         case .state:
-            let (state, phase) = (Sparkline.escape(line.state), Sparkline.escape(line.phase))
+            let (state, phase) = (Escape.html(line.state), Escape.html(line.phase))
             let due = line.due.map { " \($0)" } ?? ""
             return cell("nowrap", "<span class=\"state \(line.phaseClass)\" title=\"\(state)\">\(phase)</span>\(due)")
         case .received: return moment(line.received ?? line.sent)

@@ -1,4 +1,5 @@
 import ChardDurableProcesses
+import ChardIO
 import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
@@ -75,14 +76,14 @@ struct ProcessDrawing: Sendable {
         let x = center.x - size.width / 2 + GraphLayout.margin
         let y = center.y - size.height / 2 + GraphLayout.margin
         let caption = caption(of: step, job: job)
-        let label = Sparkline.escape("\(step.name), \(ProcessText.text(step)): \(caption)")
+        let label = Escape.html("\(step.name), \(ProcessText.text(step)): \(caption)")
         return """
             <a href="?step=\(Format.query(step.name))#selected" aria-label="\(label)" class="node \(ProcessFormat.style(job.status))">\
             <title>\(label)</title>\
             <rect class="node-box" x="\(text(x))" y="\(text(y))" width="\(text(size.width))" height="\(text(size.height))" rx="7"/>\
             <rect class="bar" x="\(text(x + 1))" y="\(text(y + 5))" width="5" height="\(text(size.height - 12))" rx="1"/>\
             \(GraphLabel(step.name).svg(x: x + 14, y: y + 18))\
-            <text class="sub" x="\(text(x + 14))" y="\(text(y + size.height - 12))">\(Sparkline.escape(Format.short(caption, 22)))</text></a>
+            <text class="sub" x="\(text(x + 14))" y="\(text(y + size.height - 12))">\(Escape.html(Format.short(caption, 22)))</text></a>
             """
     }
 

@@ -1,3 +1,4 @@
+import ChardIO
 import Foundation
 
 /// A small line of figures, as inline SVG: `{{{sparkline}}}` in a template. Its size is style.css's (`.spark`).
@@ -23,9 +24,10 @@ enum Sparkline {
             }
         }
         let paths = lines.filter { !$0.isEmpty }.map(path).joined()
+        let escapedLabel = Escape.html(label)
         return """
-            <svg class="spark" viewBox="0 0 100 24" preserveAspectRatio="none" role="img" aria-label="\(escape(label))">\
-            <title>\(escape(label))</title>\(paths)</svg>
+            <svg class="spark" viewBox="0 0 100 24" preserveAspectRatio="none" role="img" aria-label="\(escapedLabel)">\
+            <title>\(escapedLabel)</title>\(paths)</svg>
             """
     }
 
@@ -46,21 +48,5 @@ enum Sparkline {
     private static func number(_ value: Double) -> String {
         let tenths = Int((value * 10).rounded())
         return tenths % 10 == 0 ? "\(tenths / 10)" : "\(tenths / 10).\(tenths % 10)"
-    }
-
-    /// For text and attributes of SVG that is made here.
-    static func escape(_ text: String) -> String {
-        var escaped = ""
-        for character in text {
-            switch character {
-            case "&": escaped += "&amp;"
-            case "<": escaped += "&lt;"
-            case ">": escaped += "&gt;"
-            case "\"": escaped += "&quot;"
-            case "'": escaped += "&#39;"
-            default: escaped.append(character)
-            }
-        }
-        return escaped
     }
 }

@@ -10,7 +10,7 @@ struct Templates: Sendable {
         var library = MustacheLibrary()
         for (name, source) in try Self.sources(in: assets.pages) {
             do {
-                try library.register(TemplateSource.joined(source), named: name)
+                try library.register(TemplateEscaping.pragma + TemplateSource.joined(source), named: name)
             } catch let error as MustacheTemplate.ParserError {
                 throw MonitorError("cannot start the monitor: \(assets.pages)/\(name).html is invalid: \(error.error)")
             }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import OrderedCollections
 
 /// Posts to Slack's incoming webhook (https://api.slack.com/messaging/webhooks).
@@ -15,19 +16,15 @@ struct SlackNotifier: AlertNotifier {
 
     /// Slack shows `text` in notifications. A block takes 3000 characters.
     static func message(_ notice: AlertNotice) -> CeleryMap {
-        let text = notice.lines.map(escape).joined(separator: "\n")
+        let text = notice.lines.map(Escape.slack).joined(separator: "\n")
+        let header = String(String.UnicodeScalarView(notice.title.unicodeScalars.prefix(150)))
         return [
-            "text": .string(escape(notice.title)),
+            "text": .string(Escape.slack(notice.title)),
             "blocks": [
-                ["type": "header", "text": ["type": "plain_text", "text": .string(String(notice.title.prefix(150)))]],
+                ["type": "header", "text": ["type": "plain_text", "text": .string(header)]],
                 ["type": "section", "text": ["type": "mrkdwn", "text": .string(cut(text))]],
             ],
         ]
-    }
-
-    /// Slack reads `<!channel>` and links out of angle brackets; names of queues are strangers'.
-    static func escape(_ text: String) -> String {
-        text.replacing("&", with: "&amp;").replacing("<", with: "&lt;").replacing(">", with: "&gt;")
     }
 
     private static func cut(_ text: String) -> String {

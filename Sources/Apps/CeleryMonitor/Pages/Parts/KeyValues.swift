@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import ChardMonitorModel
 import OrderedCollections
 
@@ -93,8 +94,8 @@ struct KeyValues: Sendable {
             let key = entry.isPositional ? "" : Format.short(entry.key, 40)
             let text = entry.value.inline(limit: entries.count == 1 ? lineLength : 48)
             remaining -= key.count + text.count + 2
-            let label = key.isEmpty ? "" : "<i>\(Sparkline.escape(key))</i> "
-            parts.append("<span class=\"pair\">\(label)\(Sparkline.escape(text))</span>")
+            let label = key.isEmpty ? "" : "<i>\(Escape.html(key))</i> "
+            parts.append("<span class=\"pair\">\(label)\(Escape.html(text))</span>")
         }
         return parts.joined(separator: " ")
     }
