@@ -18,7 +18,7 @@ struct TextTable {
 
     /// Every line, the header first. The last column is not padded.
     var lines: [String] {
-        let all = [header.map { $0.uppercased() }] + rows
+        let all = [header.map { $0.uppercased() }] + rows.map { $0.map(LogText.line) }
         let count = all.map(\.count).max() ?? 0
         let widths = (0..<count).map { column in
             all.map { column < $0.count ? $0[column].count : 0 }.max() ?? 0

@@ -297,6 +297,14 @@ def test_bad_eta_or_expires(case, header, value):
 
 
 @chard_only
+def test_a_bad_eta_forges_no_log_line(case):
+    case.send(messages.body(), messages.headers(messages.new_id(), eta="x\r\n[forged] \x1b[2J"), **JSON)
+    case.is_dead("invalid")
+    case.log_says(r"x\r\n[forged] \x1b[2J")
+    assert "\nThe message will not be run.\n" in case.process.log()
+
+
+@chard_only
 @pytest.mark.parametrize("more", [{"expires": "soon"}, {"eta": 60}], ids=str)
 def test_bad_eta_or_expires_of_protocol_1(case, more):
     """Whose sender is named in the body alone."""

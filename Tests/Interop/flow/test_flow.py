@@ -236,7 +236,7 @@ def test_a_kind_of_task_and_a_customer_are_paused(
     kind = chard("pause", "--task", "examples.app*", "--reason", "the disk is full", *words)[0].strip()
     customer = chard("pause", "--where", "agent_id=7", *words)[0].strip()
     assert "the disk is full" in chard("resume", *words)[0]
-    first.wait_for_log("paused: tasks examples.app*, with agent_id=7")
+    first.wait_for_log("paused: tasks examples.app*, with agent_id=*** (ID ")
     for number in range(300):
         app.send_task("examples.append", (str(tmp_path / "lines"), str(number)), ignore_result=True)
     visit(app, file, "7", range(3), 0)

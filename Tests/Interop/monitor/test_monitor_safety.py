@@ -122,7 +122,7 @@ def letter_key(house, task_id):
 def test_held_tasks_are_counted_and_not_retried(house):
     (house.folder / "slow-limited").touch()
     pause = house.chard("pause", "--where", "order=held")
-    house.processes[house.payer].wait_for_log("paused: with order=held")
+    house.processes[house.payer].wait_for_log("paused: with order=***")
     paused = {charge(house, "held") for _ in range(3)}
     limited = {charge(house, "limited", "pay.limited") for _ in range(3)}
     house.eventually(lambda: listed(house, "state=paused") == paused, "the paused tasks")
@@ -244,6 +244,9 @@ def test_nothing_shows_a_secret(house):
     house.monitor.eventually("/alerts", lambda answer: processes[1][:8] in answer.text, 30)
     events.wait_for_log("task-failed")
     events.kill()
+    worker = house.processes[house.payer]
+    worker.wait_for_log("api_key=*** (ID ")
+    assert [line for line in worker.log().splitlines() if "paused" in line and SECRET in line] == []
     assert SECRET not in json.dumps(said) + house.monitor.log() + events.log()
     outputs = shown_by_commands(house, processes, dead)
     assert {command: output for command, output in outputs.items() if SECRET in output} == {}

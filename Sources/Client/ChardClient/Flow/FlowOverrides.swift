@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 
 /// The pauses and rules that were set at run time. These rules override those of queues.yaml.
 package struct FlowOverrides: Sendable {
@@ -48,13 +49,21 @@ package struct FlowOverrides: Sendable {
         return settings
     }
 
-    /// The pauses and rules in one line, for the log.
+    /// The pauses and rules in one line, for the log. It has no argument values, because any may be a secret.
     package var summary: String {
         guard !isEmpty else { return "no pauses or runtime rules are in effect" }
         var parts: [String] = []
-        if !pauses.isEmpty { parts.append("paused: \(Self.abbreviated(pauses.map(\.subject)))") }
+        if !pauses.isEmpty { parts.append("paused: \(Self.abbreviated(pauses.map(Self.subjectWithoutValues)))") }
         if !rules.isEmpty { parts.append("runtime rules set for: \(Self.abbreviated(rules.map(\.pattern.text)))") }
         return parts.joined(separator: "; ")
+    }
+
+    /// The ID lets an operator find the values with `chard flow`.
+    private static func subjectWithoutValues(of pause: Pause) -> String {
+        guard !pause.arguments.isEmpty else { return pause.subject }
+        var shown = pause
+        shown.arguments = pause.arguments.mapValues { _ in "***" }
+        return "\(shown.subject) (ID \(pause.id))"
     }
 
     private static func abbreviated(_ names: [String]) -> String {
@@ -107,5 +116,5 @@ package struct FlowOverrides: Sendable {
 }
 
 extension String {
-    fileprivate func after(_ prefix: String) -> String? { hasPrefix(prefix) ? String(dropFirst(prefix.count)) : nil }
+    fileprivate func after(_ prefix: String) -> String? { removingBytePrefix(prefix).map(String.init) }
 }

@@ -47,8 +47,10 @@ public struct CeleryLogHandler: LogHandler {
     }
 
     func text(_ event: LogEvent) -> String {
-        var text = LogText.printable("\(event.message)")
-        if let name = metadata[LogKeys.taskName], let id = metadata[LogKeys.taskID] { text = "\(name)[\(id)]: \(text)" }
+        var text = Logger.keepsLineBreaks ? "\(event.message)" : LogText.line("\(event.message)")
+        if let name = metadata[LogKeys.taskName], let id = metadata[LogKeys.taskID] {
+            text = LogText.line("\(name)[\(id)]: ") + text
+        }
         return "[\(Self.timestamp()): \(Self.name(of: event.level))/\(PoolMembership.processName)] \(text)\n"
     }
 
@@ -59,10 +61,7 @@ public struct CeleryLogHandler: LogHandler {
     /// As Go's and Heroku's programs write it: `level=INFO message="two words"`.
     func logfmt(_ event: LogEvent) -> String {
         fields(event).map { key, value in
-            let text = value.stringValue ?? ""
-            let isPlain = !text.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 != 0x22 && $0 != 0x3d && $0 != 0x5c && $0 != 0x7f }
-            guard !isPlain else { return "\(key)=\(text)" }
-            return "\(key)=\"\(LogText.line(text.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")))\""
+            "\(LogText.line(key))=\(LogText.logfmtValue(value.stringValue ?? ""))"
         }.joined(separator: " ") + "\n"
     }
 

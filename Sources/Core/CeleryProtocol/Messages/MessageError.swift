@@ -39,34 +39,37 @@ public struct MessageError: Error, Sendable, Hashable, CustomStringConvertible {
     }
 
     /// What Celery's worker logs about such a message (`celery/worker/consumer/consumer.py`).
-    public var logText: String {
+    public var logText: String { logLines.joined(separator: "\n") }
+
+    /// The lines of `logText`. A line break inside one of them comes from the message.
+    package var logLines: [String] {
         switch kind {
         case .undecodable:
-            """
-            Can't decode message body: \(reason) [type:\(Self.quoted(contentType)) \
-            encoding:\(Self.quoted(contentEncoding)) task:\(Self.quoted(task)) id:\(Self.quoted(id))]
-
-            body: \(bodyDump)
-            """
+            [
+                "Can't decode message body: \(reason) [type:\(Self.quoted(contentType)) "
+                    + "encoding:\(Self.quoted(contentEncoding)) task:\(Self.quoted(task)) id:\(Self.quoted(id))]",
+                "",
+                "body: \(bodyDump)",
+            ]
         case .contentDisallowed, .invalid:
-            """
-            Received invalid task message: \(reason)
-            The message will not be run.
-
-            Please ensure your message conforms to the task
-            message protocol as described here:
-            https://docs.celeryq.dev/en/latest/internals/protocol.html
-
-            The full contents of the message body was:
-            \(bodyDump)
-            """
+            [
+                "Received invalid task message: \(reason)",
+                "The message will not be run.",
+                "",
+                "Please ensure your message conforms to the task",
+                "message protocol as described here:",
+                "https://docs.celeryq.dev/en/latest/internals/protocol.html",
+                "",
+                "The full contents of the message body was:",
+                bodyDump,
+            ]
         case .unknownMessage:
-            """
-            Received unknown message.  Wrong destination?!?
-
-            The full contents of the message body was: body: \(bodyDump)
-            {content_type:\(Self.quoted(contentType)) content_encoding:\(Self.quoted(contentEncoding))}
-            """
+            [
+                "Received unknown message.  Wrong destination?!?",
+                "",
+                "The full contents of the message body was: body: \(bodyDump)",
+                "{content_type:\(Self.quoted(contentType)) content_encoding:\(Self.quoted(contentEncoding))}",
+            ]
         }
     }
 

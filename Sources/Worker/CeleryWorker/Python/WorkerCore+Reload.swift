@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardIO
 import ChardPython
 import ChardServices
 import Logging
@@ -94,7 +95,9 @@ extension WorkerCore {
             return .finished
         } catch {
             let action = pool.app.sources == nil ? "send HUP again" : "save the file"
-            logger.error("\(error)\nThe worker keeps running the old code. Fix the error and \(action).")
+            let report = "\(error)".splitLines(omittingEmptySubsequences: false).map(String.init)
+            let advice = "The worker keeps running the old code. Fix the error and \(action)."
+            logger.log(level: .error, lines: report + [advice])
             return .finished
         }
     }

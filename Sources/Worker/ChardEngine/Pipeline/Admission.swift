@@ -22,6 +22,8 @@ enum Admission {
         var revoked: Revoked?
         /// Whether the sender wants nothing stored; its workflow is told all the same.
         var ignoresResult = false
+        /// The lines of `text`, if it is meant to have several.
+        var textLines: [String]?
 
         enum Revoked: Sendable {
             case expired
@@ -31,10 +33,10 @@ enum Admission {
         /// For the log: what is wrong, and where the message went.
         ///
         /// - Parameter isKept: Whether its queue has a dead-letter queue.
-        func line(isKept: Bool) -> String {
-            guard reason != nil else { return text }
+        func lines(isKept: Bool) -> [String] {
+            guard reason != nil else { return [text] }
             let fate = isKept ? "moved to the dead-letter queue" : "discarded, because the queue has dead_letter: false"
-            return "\(text)\nThe message has been \(fate)\(advice.isEmpty ? "" : "; \(advice)")."
+            return (textLines ?? [text]) + ["The message has been \(fate)\(advice.isEmpty ? "" : "; \(advice)")."]
         }
 
         struct Sender: Sendable {
@@ -115,7 +117,13 @@ extension Admission.Refusal {
             }
         let looksSigned = error.contentType == ContentType.data.mime && error.contentEncoding == "utf-8"
         let advice = looksSigned ? "to accept signed messages, set signing.trusted" : ""
-        return Self(reason: reason, sender: Sender(error), text: error.logText, advice: advice)
+        return Self(
+            reason: reason,
+            sender: Sender(error),
+            text: error.logText,
+            advice: advice,
+            textLines: error.logLines
+        )
     }
 }
 

@@ -57,14 +57,14 @@ struct RefusalHandler: EngineComponent {
     ) async {
         runs.totals.turnedAway.add(1, ordering: .relaxed)
 
-        let line = refusal.line(isKept: isKept)
+        let lines = refusal.lines(isKept: isKept)
         let isError = refusal.reason != nil
         var isLoggedByApp = false
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
-        if isError, let python { isLoggedByApp = await python.host.logError(line) }
+        if isError, let python { isLoggedByApp = await python.host.logError(LogText.lines(lines)) }
         if !isLoggedByApp {
             let level: Logger.Level = isError ? .error : .info
-            logger.log(level: level, "\(line)", metadata: refusal.message.flatMap { log.details($0) })
+            logger.log(level: level, lines: lines, metadata: refusal.message.flatMap { log.details($0) })
         }
 
         if refusal.isUntrusted {

@@ -5,11 +5,7 @@ import Synchronization
 
 extension TaskMessage {
     /// `name[id]` for the log; a sender cannot forge lines by what it puts into them.
-    package var label: String {
-        let label = "\(name)[\(id)]"
-        guard label.utf8.contains(where: { $0 < 0x20 }) else { return label }
-        return String(label.unicodeScalars.map { $0.value < 0x20 ? "?" : Character($0) })
-    }
+    package var label: String { LogText.line("\(name)[\(id)]") }
 }
 
 /// The lines that Celery's worker writes about tasks (`celery/app/trace.py`), for people and scripts that look for
@@ -62,7 +58,9 @@ package final class RunLog: WorkerComponent {
                 metadata: details
             )
         case .failed(let exception, let traceback):
-            logger.error("\(task) raised unexpected: \(exception.pythonRepr)\n\(traceback)", metadata: details)
+            let summary = "\(task) raised unexpected: \(exception.pythonRepr)"
+            let frames = traceback.splitLines(omittingEmptySubsequences: false).map(String.init)
+            logger.log(level: .error, lines: [summary] + frames, metadata: details)
         case .retry(let delay, let exception, _):
             let cause = exception.map { ": \($0.pythonRepr)" } ?? ""
             logger.info("\(task) retry: Retry in \(delay.secondsText)s\(cause)", metadata: details)
