@@ -15,11 +15,11 @@ from typing import Any
 URL = sys.argv[1] if len(sys.argv) > 1 else "http://127.0.0.1:8080"
 
 
-def send(task: str, *args: object, key: str) -> tuple[int, dict[str, Any]]:
+def send(task: str, key: str, **kwargs: object) -> tuple[int, dict[str, Any]]:
     """Sends a task and waits for its result. Repeating the call with the same key does not run the task again."""
     headers = {"Authorization": f"Bearer {os.environ['KEY']}", "Content-Type": "application/json",
                "Idempotency-Key": key, "Prefer": "wait=30"}
-    request = urllib.request.Request(f"{URL}/v1/tasks", json.dumps({"task": task, "args": args}).encode(), headers)
+    request = urllib.request.Request(f"{URL}/v1/tasks", json.dumps({"task": task, "kwargs": kwargs}).encode(), headers)
     try:
         with urllib.request.urlopen(request, timeout=40) as response:
             return response.status, json.load(response)
@@ -28,9 +28,9 @@ def send(task: str, *args: object, key: str) -> tuple[int, dict[str, Any]]:
 
 
 order = f"order-{uuid.uuid4()}"
-status, first = send("ai.inference.echo", "hello", key=order)
+status, first = send("ai.inference.echo", key=order, value="hello")
 print("ai.inference.echo:", status, first.get("result") or first)
-_, again = send("ai.inference.echo", "hello", key=order)
+_, again = send("ai.inference.echo", key=order, value="hello")
 is_same = again.get("id") == first.get("id")
 print("the same request again:", "the same task" if is_same else again)
 denied, problem = send("system.health.ping", key=f"{order}-ping")

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardClient
+import OrderedCollections
 
 /// What the app reports when it has been imported.
 package struct AppDescription: Sendable {
@@ -16,6 +17,8 @@ package struct AppDescription: Sendable {
     package let results: Results
     /// The tasks that have a result backend of their own.
     package let ownBackends: Set<String>
+    /// For each task that has any, the parameters whose names start with `tenant`.
+    package private(set) var tenantParameters: [String: [String]] = [:]
     /// The shortest time for which a final state is kept. Nil if states never expire.
     package let resultLifetime: Duration?
 
@@ -30,5 +33,8 @@ package struct AppDescription: Sendable {
         hasRoutes = report["has_routes"] == true
         ownBackends = Set(ownBackendNames.compactMap(\.stringValue))
         resultLifetime = report["result_lifetime"]?.doubleValue.map { .seconds(min($0, 1e9)) }
+        for (task, names) in report["tenant_parameters"]?.mapValue ?? [:] {
+            tenantParameters[task] = names.arrayValue?.compactMap(\.stringValue)
+        }
     }
 }

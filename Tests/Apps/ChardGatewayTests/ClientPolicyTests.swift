@@ -79,9 +79,40 @@ import Testing
             #expect(try send(TaskCall(task), as: client, beside: beside).kwargs == ["tenant_id": 7])
             #expect(throws: Problem.self) { try send(TaskCall(task, args: [8]), as: client, beside: beside) }
         }
-        let echo = try send(TaskCall("echo", args: ["hello"]), as: client, beside: beside)
+        let echo = try send(TaskCall("echo"), as: client, beside: beside)
         #expect(echo.kwargs.isEmpty && echo.options.headers == ["tenant_id": 7])
         #expect(try status(TaskCall("data.processing.delete_tenant", args: [8]), as: "tasks: ['*']") == 403)
+    }
+
+    @Test func onlyAClientOfOneTenantMayNotSendPositionalArguments() throws {
+        for (tenant, expected) in [(", tenant: 7", 403), (", tenant: acme", 403), (", tenant: '*'", 200), ("", 200)] {
+            #expect(try status(TaskCall("t", args: [8]), as: "tasks: [t]" + tenant) == expected, "\(tenant)")
+        }
+    }
+
+    @Test func aKnownTenantParameterNeverKeepsItsDefault() throws {
+        for (client, expected): (String, CeleryMap) in [("tenant: 7", ["tenantId": 7]), ("tenant: '*'", [:])] {
+            var call = TaskCall("t")
+            let policy = try AccessFixture.client("tasks: [t], \(client)").policy
+            try policy.authorize(&call, parameters: ["tenantId", "tenant_name"])
+            #expect(call.kwargs == expected)
+        }
+    }
+
+    @Test(arguments: ["agent_id", "agentID"])
+    func aTenantReachesOnlyItsOwnAgents(name: String) throws {
+        let client = "tasks: ['*'], tenant: 7, sessions: ['7:*'], headers: [\(name)]"
+        for (id, expected): (CeleryValue, Int) in [("7:a", 200), (nil, 200), ("8:a", 403), (["8:a"], 422)] {
+            #expect(try status(TaskCall("t", kwargs: [name: id]), as: client) == expected, "\(id)")
+            var call = TaskCall("t")
+            call.options.headers[name] = id
+            #expect(try status(call, as: client) == expected, "\(id)")
+        }
+        var input = CeleryValue.map([name: "8:a"])
+        let policy = try AccessFixture.client(client).policy
+        #expect(throws: Problem.self) { try policy.authorize(input: &input) }
+        #expect(try status(TaskCall("data.processing.query", kwargs: [name: "8:a"]), as: client) == 200)
+        #expect(try status(TaskCall("t", kwargs: [name: "8:a"]), as: "tasks: [t]") == 200)
     }
 
     @Test func aClientOfAnyTenantNamesOne() throws {

@@ -14,7 +14,7 @@ from support.waiting import eventually
 pytestmark = pytest.mark.chard
 SECRET = "a secret that signs the tokens of these tests"
 WAIT = {"Prefer": "wait=50"}
-ADD = {"task": "examples.add", "args": [2, 3]}
+ADD = {"task": "examples.add", "kwargs": {"x": 2, "y": 3}}
 CLIENTS = {
     "shop": {"tenant": 7, "headers": ["locale"], "sessions": ["shop:*"], "subjects": ["web"]},
     "agency": {"tenant": "*"},
@@ -109,7 +109,8 @@ def test_a_jwt_acts_as_its_client_and_no_client_sees_the_tasks_of_another(site):
 def test_a_denied_task_stops_its_batch_and_an_allowed_one_carries_its_tenant(site):
     allowed = {**ADD, "queue": "idle.policy", "headers": {"locale": "de"}}
     for change in [{"task": "mail.send"}, {"queue": "work"}, {"headers": {"task": "mail.send"}}, {"tenant": 8},
-                   {"kwargs": {"tenant_id": 8}}, {"session": "bank:1"}, {"kwargs": {"session_id": "bank:1"}}]:
+                   {"kwargs": {"tenant_id": 8}}, {"session": "bank:1"}, {"kwargs": {"session_id": "bank:1"}},
+                   {"args": [8]}, {"kwargs": {"agent_id": "bank:1"}}]:
         denied = send(site, "shop", {"tasks": [allowed, {**allowed, **change}]})
         assert (denied.status, denied.json["pointer"]) == (403, "/tasks/1"), change
     sent = send(site, "shop", {**allowed, "session": "shop:1"})
@@ -122,6 +123,15 @@ def test_a_denied_task_stops_its_batch_and_an_allowed_one_carries_its_tenant(sit
         bare.close()
     expected = {"id": sent.json["id"], "tenant_id": 7, "locale": "de", "session_id": "shop:1"}
     assert expected.items() <= message.headers.items()
+
+
+def test_the_gateway_does_not_start_if_two_tenants_share_sessions(services, tmp_path):
+    clients = {"acme": {"tenant": 7, "sessions": ["t7*"]}, "globex": {"tenant": 77, "sessions": ["t77*"]}}
+    config = tmp_path / "overlap.yaml"
+    config.write_text(json.dumps({"gateway": {"clients": clients}}))
+    chard = Command(services.broker, services.backend, tmp_path)
+    for words in ["gateway", "--port", "0"], ["check"]:
+        assert 'sessions "t7*" and "t77*" overlap' in "".join(chard(*words, "--config", config, status=1))
 
 
 def test_a_client_of_any_tenant_sets_the_header_and_null_is_no_value(site):
@@ -156,7 +166,7 @@ def test_a_repeated_request_needs_no_quota(site):
 def test_tasks_in_flight_are_released_however_they_end(site):
     idle = {**ADD, "queue": "idle.flight"}
     first = send(site, "narrow", idle).json["id"]
-    failing = {**ADD, "args": ["x"]}
+    failing = {**ADD, "kwargs": {"x": "x"}}
     expiring = {**ADD, "countdown": 0.2, "expires": 0.1}
     for number, body in enumerate([ADD, failing, expiring]):
         assert send(site, "narrow", body, number % 2, WAIT).status == 200, body

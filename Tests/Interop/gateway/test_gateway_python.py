@@ -120,6 +120,19 @@ def test_results_arrive_with_any_backend_and_serializer(proj, front, kind):
     assert proj.notes("held") == []
 
 
+def test_a_tenant_gets_only_its_own_data(proj, front):
+    proj.write(
+        """
+        @app.task(name="invoices")
+        def invoices(tenant_id=None):
+            return f"the invoices of {tenant_id or 'all'}"
+        """
+    ).start("-c", "1")
+    front.start(tenant=7)
+    assert [front.post("invoices", 8).status, front.post("invoices", kwargs={"tenant_id": 8}).status] == [403, 403]
+    assert front.send("invoices", wait=True)["result"] == "the invoices of 7"
+
+
 def test_it_sends_what_the_app_would_send(proj, front):
     proj.write(
         """

@@ -208,7 +208,7 @@ def test_a_webhook_is_signed_and_retried(gateway, site):
 def test_every_end_is_reported(gateway, site):
     failing, failing_url = site.hook()
     revoked, revoked_url = site.hook()
-    notified(gateway, failing_url, args=[1, 2, 3])
+    notified(gateway, failing_url, kwargs={})
     gateway.call("POST", f"{notified(gateway, revoked_url, countdown=600)}/cancel")
     states = [json.loads(site.received(hook)[0][1])["data"]["state"] for hook in (failing, revoked)]
     assert states == ["FAILURE", "REVOKED"]

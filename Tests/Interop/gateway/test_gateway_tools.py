@@ -30,7 +30,7 @@ from chard_gateway_client.models import (JsonObject, Problem, ProcessDecision, P
                                          ProcessStatus, SessionContent, TaskBatchRequest, TaskRequest)
 
 shop, boss = (AuthenticatedClient(sys.argv[1], token=key) for key in sys.argv[2:])
-echo = TaskRequest(task="ai.inference.echo", args=["hello"])
+echo = TaskRequest(task="ai.inference.echo", kwargs=JsonObject.from_dict({"value": "hello"}))
 task = create_task.sync(client=shop, body=echo, idempotency_key="order-7")
 assert get_task.sync(task.id, client=shop, prefer="wait=50").result == "hello"
 assert create_task.sync(client=shop, body=echo, idempotency_key="order-7").id == task.id

@@ -16,7 +16,7 @@ BOSS = "boss-key-0123456789abcdef0123456789abcdef"
 OTHER = "other-key-0123456789abcdef0123456789abcdef"
 SECRETS = ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "whsec_" + "QUJD" * 11]
 WAIT = {"Prefer": "wait=50"}
-ECHO = {"task": "ai.inference.echo", "args": ["héllo"]}
+ECHO = {"task": "ai.inference.echo", "kwargs": {"value": "héllo"}}
 DEFINITIONS = {
     "quick": {"input": {"n": "int"}, "output": {"n": "{{echo.result}}"},
               "steps": {"echo": {"task": "ai.inference.echo", "args": ["{{input.n}}"], "queue": "work"}}},

@@ -8,7 +8,9 @@ enum CheckGateway {
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let settings = configuration.section(GatewaySettings.self)
         guard !settings.clientNames.isEmpty else { return [] }
-        return await [replicasFinding(configuration)] + settings.webhookFindings()
+        var findings = settings.tenantOverlaps.map { SettingsCheck.Finding(.problem, "gateway", $0) }
+        findings.append(await replicasFinding(configuration))
+        return await findings + settings.webhookFindings()
     }
 
     private static func replicasFinding(_ configuration: WorkerConfiguration) async -> SettingsCheck.Finding {

@@ -19,6 +19,9 @@ final class Access: GatewayPart {
         guard !settings.clients.isEmpty else {
             throw GatewayError("cannot start the gateway: it would deny every request; add a client to gateway.clients")
         }
+        if let overlap = context.settings.tenantOverlaps.first {
+            throw GatewayError("cannot start the gateway: \(overlap)")
+        }
         clock = context.clock
         let keys = APIKeyStore(context)
         authenticator = Authenticator(
@@ -57,7 +60,8 @@ final class Access: GatewayPart {
     /// Checks a task against its client's policy before it is routed, and adds the client's tenant.
     func authorize(_ submission: inout TaskSubmission, of request: GatewayRequest) throws {
         let policy = request.client.policy
-        try policy.authorize(&submission.call, tenant: submission.tenant)
+        let parameters = request.gateway.tasks.tenantParameters(of: submission.call.name)
+        try policy.authorize(&submission.call, tenant: submission.tenant, parameters: parameters)
         if let session = submission.call.options.sessionID { try policy.authorize(session: session) }
     }
 

@@ -13,6 +13,7 @@ struct ClientPolicy: Sendable {
 
     static let tenantKey = "tenant_id"
     static let sessionKey = "session_id"
+    private static let agentKey = "agent_id"
 
     private static let builtInTenantTasks = Set(
         ["ingest", "query", "index", "search", "delete_tenant"].map { "data.processing.\($0)" }
@@ -20,18 +21,18 @@ struct ClientPolicy: Sendable {
     /// For each built-in task that uses a session, the number of positional arguments that come before the session's
     /// ID.
     private static let maxPositional = ["ai.inference.chat": 8]
-    /// The lengths in bytes of the spellings of `tenantKey` and `sessionKey`, from `tenantID` to `session_id`.
-    private static let spellingLengths = 8...10
+    /// The lengths in bytes of the spellings of these keys, from `agentID` to `session_id`.
+    private static let spellingLengths = 7...10
     /// How much of a name that the client has sent is repeated in an error.
     private static let maxShownCharacters = 200
 
     private let client: String
     private let tasks: [GlobPattern]
-    private let processes: [GlobPattern]
     private let queues: [GlobPattern]
     private let headers: Set<String>
     /// The patterns of `gateway.tenant_tasks`.
     private let tenantTasks: [GlobPattern]
+    let processes: [GlobPattern]
     let sessions: [GlobPattern]
     let tenant: Tenant
 
@@ -81,6 +82,9 @@ struct ClientPolicy: Sendable {
         return tasks.contains { $0.matches(task) }
     }
 
+    /// Whether the client acts for exactly one tenant.
+    var isBoundToTenant: Bool { tenant != .nobody && tenant != .anyone }
+
     var allowsEveryTask: Bool { tasks.contains { $0.text == "*" } }
 
     private func allows(queue: String) -> Bool {
@@ -104,17 +108,24 @@ struct ClientPolicy: Sendable {
         }
     }
 
-    /// Checks the tenant and the session that a durable process's input or a signal's payload names.
+    /// Checks the tenant, the session and the agent that a durable process's input or a signal's payload names.
     func authorize(input: inout CeleryValue) throws(Problem) {
         guard case .map(var members) = input else { return }
         try authorize(arguments: &members)
+        try authorizeAgent(in: members)
         input = .map(members)
     }
 
     /// Checks a task as the client has sent it, and adds the tenant that it acts for.
     ///
-    /// - Parameter named: The tenant that the request names beside the arguments.
-    func authorize(_ call: inout TaskCall, tenant named: CeleryValue? = nil) throws(Problem) {
+    /// - Parameters:
+    ///   - named: The tenant that the request names beside the arguments.
+    ///   - parameters: The task's parameters that may take a tenant, as far as the gateway knows them.
+    func authorize(
+        _ call: inout TaskCall,
+        tenant named: CeleryValue? = nil,
+        parameters: [String] = []
+    ) throws(Problem) {
         let keys = ConfigKeys.Clients.self
         guard allows(task: call.name) else { throw denial(to: "send the task", named: call.name, setting: keys.tasks) }
         if let queue = call.options.queue, !allows(queue: queue) {
@@ -123,6 +134,10 @@ struct ClientPolicy: Sendable {
         if let name = call.options.headers.keys.first(where: { !headers.contains($0) }) {
             throw denial(to: "set the header", named: name, setting: keys.headers)
         }
+        // Any positional argument could be a tenant or a session.
+        if isBoundToTenant, !call.args.isEmpty {
+            throw Problem(.forbidden, "\(client) is bound to a tenant, so it may not send args; use kwargs")
+        }
         if let maxArguments = Self.maxPositional[call.name], call.args.count > maxArguments {
             throw Problem(
                 .forbidden,
@@ -130,7 +145,28 @@ struct ClientPolicy: Sendable {
             )
         }
         try authorize(arguments: &call.kwargs)
-        try addTenant(to: &call, named: named)
+        // The agent of a built-in tenant task only selects among the tenant's own rows.
+        if !Self.builtInTenantTasks.contains(call.name) { try authorizeAgent(in: call.kwargs) }
+        try authorizeAgent(in: call.options.headers)
+        try addTenant(to: &call, named: named, parameters: parameters)
+    }
+
+    /// An agent's ID names the same state for all tenants, as a session's does, so the same patterns separate them.
+    private func authorizeAgent(in arguments: CeleryMap) throws(Problem) {
+        guard isBoundToTenant else { return }
+        for (name, value) in arguments where Self.isSpelling(name, of: Self.agentKey) && !value.isNull {
+            let id = try Self.id(value, named: name)
+            guard allows(session: id) else {
+                throw denial(to: "use the agent", named: id, setting: ConfigKeys.Clients.sessions)
+            }
+        }
+    }
+
+    private static func id(_ value: CeleryValue, named name: String) throws(Problem) -> String {
+        guard let id = AgentID.text(value) else {
+            throw Problem(.invalid, "\(name) must be a string that is not empty, or an integer")
+        }
+        return id
     }
 
     /// Checks the tenant and the session among keyword arguments. It also checks spellings such as `tenantID`, which is
@@ -140,10 +176,7 @@ struct ClientPolicy: Sendable {
             if Self.isSpelling(name, of: Self.tenantKey) {
                 arguments[name] = try authorized(tenant: value)
             } else if Self.isSpelling(name, of: Self.sessionKey), !value.isNull {
-                guard let id = AgentID.text(value) else {
-                    throw Problem(.invalid, "\(name) must be a string that is not empty, or an integer")
-                }
-                try authorize(session: id)
+                try authorize(session: Self.id(value, named: name))
             }
         }
     }
@@ -178,33 +211,29 @@ struct ClientPolicy: Sendable {
         return AgentID.text(first) == nil ? nil : first
     }
 
-    /// Whether an argument's name is a spelling of `tenant_id` or `session_id`. Comparing the length first is cheaper
+    /// Whether an argument's name is a spelling of a key such as `tenant_id`. Comparing the length first is cheaper
     /// than normalizing every name.
     private static func isSpelling(_ name: String, of key: String) -> Bool {
         spellingLengths.contains(name.utf8.count) && NamePattern.normal(name.utf8).elementsEqual(key.utf8)
     }
 
     /// Puts the tenant into the task's headers, and for a tenant task also into its keyword arguments.
-    private func addTenant(to call: inout TaskCall, named: CeleryValue?) throws(Problem) {
+    private func addTenant(to call: inout TaskCall, named: CeleryValue?, parameters: [String]) throws(Problem) {
         let tenantID = try actingTenant(of: call, named: named)
         if let tenantID, let text = AgentID.text(tenantID) {
             // An AMQP header cannot hold a UUID.
             call.options.headers[Self.tenantKey] = tenantID.intValue == nil ? .string(text) : tenantID
         }
 
+        // The parameter's default could stand for another tenant, or for all.
+        if case .only(let own) = tenant {
+            for name in parameters where Self.isSpelling(name, of: Self.tenantKey) { call.kwargs[name] = own }
+        }
+
         let isTenantTask = Self.builtInTenantTasks.contains(call.name) || tenantTasks.contains { $0.matches(call.name) }
         guard isTenantTask else { return }
-        if tenant != .anyone {
-            guard tenantID != nil else {
-                throw denial(to: "send the tenant task", named: call.name, setting: ConfigKeys.Clients.tenant)
-            }
-            // The gateway does not know which positional argument is the tenant.
-            guard call.args.isEmpty else {
-                throw Problem(
-                    .forbidden,
-                    "\(call.name) acts for a tenant, so it takes no positional arguments; use kwargs"
-                )
-            }
+        guard tenant != .nobody else {
+            throw denial(to: "send the tenant task", named: call.name, setting: ConfigKeys.Clients.tenant)
         }
         if let tenantID { call.kwargs[Self.tenantKey] = tenantID }
     }

@@ -8,8 +8,8 @@ extension ConfigKeys {
         static let jwt = ConfigKey("jwt", "Authentication with JSON Web Tokens (JWT).", isScalar: false)
         static let tenantTasks = ConfigKey(
             "tenant_tasks",
-            "Names and patterns of your tasks that take a `tenant_id`. The gateway fills in the client's tenant and "
-                + "rejects positional arguments. The built-in tenant tasks are always included."
+            "Names and patterns of your tasks whose `tenant_id` the gateway fills in, and that it denies to clients "
+                + "without a tenant. The built-in tenant tasks are always included."
         )
         static let proxies = ConfigKey(
             "proxies",
@@ -47,9 +47,14 @@ extension ConfigKeys {
         )
         static let sessions = ConfigKey(
             "sessions",
-            "Patterns of the session IDs that it can use, such as `shop:*`. Default: none."
+            "Patterns of the session IDs that it can use, such as `shop:*`. With one `tenant`, they also apply to agent "
+                + "IDs, and must not overlap those of another tenant. Default: none."
         )
-        static let tenant = ConfigKey("tenant", "The tenant that it acts for, or `*` for any tenant. Default: none.")
+        static let tenant = ConfigKey(
+            "tenant",
+            "The tenant that it acts for, or `*` for any tenant. A client of one tenant cannot send positional "
+                + "arguments. Default: none."
+        )
         static let queues = ConfigKey("queues", "Names and patterns of the queues that it can choose. Default: none.")
         static let headers = ConfigKey("headers", "The custom message headers that it can set. Default: none.")
         static let rate = ConfigKey(

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardPython
 import Synchronization
 
 /// Joins the gateway's records of tasks with their states in each environment.
@@ -43,6 +44,11 @@ final class TaskService: GatewayPart {
 
     /// Why the results of some tasks never arrive, with the fix.
     var warning: String? { backends.lazy.compactMap(\.warning).first }
+
+    /// The parameters of the app's task that may take a tenant. Every environment has the same app.
+    func tenantParameters(of task: String) -> [String] {
+        backends.first?.app?.description?.tenantParameters[task] ?? []
+    }
 
     /// An empty name stands for the gateway's own environment.
     func backend(named name: String) throws(Problem) -> TaskBackend {

@@ -60,6 +60,37 @@ public struct GlobPattern: Sendable, Hashable, CustomStringConvertible {
         return matches(other.text)
     }
 
+    /// Whether some name matches both patterns.
+    package func overlaps(_ other: GlobPattern) -> Bool {
+        // Each entry is a position in both patterns that the same start of a name can reach.
+        var pending = [[0, 0]]
+        var seen = Set(pending)
+        while let position = pending.popLast() {
+            let own = parts.dropFirst(position[0]).first
+            let others = other.parts.dropFirst(position[1]).first
+            if own == nil, others == nil { return true }
+
+            var next: [[Int]] = []
+            // A `*` may end here, or take the other pattern's next character.
+            if own == .run || (others == .run && own != nil) { next.append([position[0] + 1, position[1]]) }
+            if others == .run || (own == .run && others != nil) { next.append([position[0], position[1] + 1]) }
+            if let own, let others, Self.shareCharacter(own, others) { next.append([position[0] + 1, position[1] + 1]) }
+            pending += next.filter { seen.insert($0).inserted }
+        }
+        return false
+    }
+
+    /// The lowest character that two parts share is the start of a range, or follows the end of one.
+    private static func shareCharacter(_ one: Part, _ other: Part) -> Bool {
+        var candidates: [UInt32] = [0, 0xE000]
+        for part in [one, other] {
+            if case .scalar(let scalar) = part { candidates.append(scalar.value) }
+            guard case .set(let ranges, _) = part else { continue }
+            for range in ranges { candidates += [range.lowerBound.value, range.upperBound.value + 1] }
+        }
+        return candidates.compactMap { Unicode.Scalar($0) }.contains { matches(one, $0) && matches(other, $0) }
+    }
+
     private static func matches(_ part: Part, _ scalar: Unicode.Scalar) -> Bool {
         switch part {
         case .run: false
