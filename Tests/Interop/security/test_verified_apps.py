@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 from support import tls_listener
 from support.authority import Authority
+from support.proxy import FaultProxy
 from support.python_apps import PythonApp
 from support.tls_listener import Listener
 
@@ -93,3 +94,15 @@ def test_a_broker_is_verified_unless_the_user_opts_out(proj: PythonApp, front: F
 def test_an_unverified_result_backend_ends_the_startup(proj: PythonApp, front: Front) -> None:
     use(proj, result_backend=front(proj.backend, NAMED) + "?ssl_cert_reqs=required")
     expect_rejection(proj, "result backend", "is not trusted", "ssl_ca_certs", "ssl_cert_reqs=none")
+
+
+def test_a_worker_waits_for_its_broker_but_not_for_a_trusted_certificate(
+    proj: PythonApp, front: Front, proxy: Callable[[str], FaultProxy]
+) -> None:
+    link = proxy(front(proj.broker, NAMED))
+    link.refuse()
+    use(proj, broker_url=link.url)
+    worker = proj.start("-c", "1", wait=False)
+    worker.wait_for_log("retrying", 60)
+    link.up()
+    assert worker.wait(60) != 0 and "is not trusted" in worker.log()

@@ -98,7 +98,9 @@ extension ConsumerLoop: BrokerSessionDelegate {
         parts.settlement.connectionLost()
     }
 
-    func sessionCannotConnect(_ error: BrokerError) { parts.broker.cannotConnect(error) }
+    func sessionCannotConnect(_ error: BrokerError) {
+        parts.broker.cannotConnect(error, isOnlyBroker: parts.site.configuration.broker.urls.count == 1)
+    }
 
     /// Running tasks keep their messages. Others must not start, because the broker may give them to another worker.
     func sessionWasInterrupted(_ error: BrokerError) {

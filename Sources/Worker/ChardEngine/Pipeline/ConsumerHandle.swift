@@ -173,9 +173,14 @@ package final class ConsumerHandle: Sendable {
     }
 
     /// Records a failed attempt to connect. A rejected first login is final, but later ones are retried.
-    package func cannotConnect(_ error: BrokerError) {
+    ///
+    /// - Parameter isOnlyBroker: Whether there is no other URL, so that a failed verification counts as a rejection.
+    package func cannotConnect(_ error: BrokerError, isOnlyBroker: Bool) {
         disconnected(error)
-        guard error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else { return }
+        let isUnverified = isOnlyBroker && TLSError.isFailedVerification(error.reason)
+        guard isUnverified || error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else {
+            return
+        }
         state.withLock { $0.firstOutcome = $0.firstOutcome ?? .failure(error) }
         changes.notify()
     }
