@@ -71,6 +71,14 @@ def test_the_answer_to_the_broker(app, error, options, kind, answer):
     assert Child(app).run(delivery, LATE if options else 0)[:2] == (kind, answer)
 
 
+@pytest.mark.parametrize("requeue", [False, True])
+@pytest.mark.parametrize("is_late", [False, True])
+def test_a_rejected_task_fails_unless_its_message_returns(app, requeue, is_late):
+    delivery = deliver(raising(app, Reject("locked", requeue=requeue), acks_late=is_late))
+    Child(app).run(delivery, LATE if is_late else 0)
+    assert app.AsyncResult(delivery.id).state == ("PENDING" if requeue and is_late else "FAILURE")
+
+
 @pytest.mark.parametrize("by_eta", [False, True], ids=["countdown", "eta"])
 def test_a_retry_sends_one_message_and_reports_a_delay_that_covers_it(app, by_eta):
     @app.task(bind=True)

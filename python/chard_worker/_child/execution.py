@@ -45,7 +45,7 @@ from .._patches import (
 )
 from .._protocol import channel
 from .._protocol.channel import End
-from . import gateway_ends, handover, ignored_steps, monitor_log, publishing
+from . import gateway_ends, handover, ignored_steps, monitor_log, publishing, rejections
 from .celery_request import RecordedRequest, has_own_request
 from .message import Message
 
@@ -179,6 +179,8 @@ class Executor:
         cause = info.retval
         if kind == channel.IGNORED:
             ignored_steps.report(task, request, cause)
+        if kind == channel.REJECTED:
+            _call_hook(rejections.report, recorded, cause)
         if kind == channel.RETRIED and isinstance(cause, Throttled):
             milliseconds = int(cause.seconds * 1000)
             return End(channel.THROTTLED, recorded.answer, repr(cause), value.traceback, delay=milliseconds)
