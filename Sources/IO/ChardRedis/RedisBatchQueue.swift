@@ -12,6 +12,8 @@ struct RedisBatchQueue {
         case scripts
         /// The connection, to hear that a replica has what was written before.
         case replication
+        /// The connection, to learn how many replicas the master has.
+        case role
     }
 
     struct Batch {

@@ -110,6 +110,7 @@ extension RedisConnection {
         untried = []
         lastProgress = now
         replicaCount = 0
+        nextReplicaCount = .distantFuture
         if watchesReplicas { askForReplica() }
         change(to: .ready)
         flush()

@@ -50,6 +50,7 @@ extension RedisConnection {
             }
             if batch.isHeld { held.append(answer) } else { handler(answer) }
         case .replication: releaseHeld(answer)
+        case .role: noteReplicas(in: answer)
         case .ping: break
         case .scripts: isReloadingScripts = false
         }

@@ -60,6 +60,7 @@ extension RedisConnection {
         case .ready:
             if ready.contains(.read) || outputFailure != nil { receive(now: now) }
             flush()
+            countReplicasIfDue(now: now)
             checkOutput(now: now)
             checkSilence(now: now)
         case .closed:
@@ -72,7 +73,8 @@ extension RedisConnection {
         guard outputFailure == nil else { return now }
         let pause = min(options.responseTimeout.nanoseconds, options.idlePing.nanoseconds)
         let check = batches.isEmpty ? options.idlePing : options.responseTimeout
-        return min(now.advanced(byNanoseconds: pause), max(now, lastProgress.advanced(by: check)))
+        let due = min(lastProgress.advanced(by: check), nextReplicaCount)
+        return min(now.advanced(byNanoseconds: pause), max(now, due))
     }
 
     /// Gives up a connection that takes no more bytes.

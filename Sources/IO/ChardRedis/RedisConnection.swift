@@ -67,6 +67,8 @@ package final class RedisConnection: RedisLink {
     var isReplicationDue = false
     /// How many replicas the master has reported last. See `watchesReplicas`.
     var replicaCount = 0
+    /// When the master is asked for that number again.
+    var nextReplicaCount = MonotonicTime.distantFuture
     /// Until then there is no replica worth waiting for.
     var replicaMissing = MonotonicTime(nanoseconds: 0)
     /// Why the socket takes no more; what it still gives is read before the connection is given up.
