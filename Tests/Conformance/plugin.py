@@ -37,7 +37,7 @@ def fresh_worker(app):
     """A worker that nothing is left for, not even what Chard remembers in Redis of revoked tasks."""
     WORKER.stop(seconds=1)
     app.control.purge()
-    app.backend.client.delete("chard-revoked", "chard-revoked-stamps")
+    app.backend.client.delete("chard-revoked", "chard-revoked.pending", "chard-revoked-stamps")
     WORKER.start(lambda: app.control.inspect(timeout=0.5, limit=1).ping() is not None)
 
 

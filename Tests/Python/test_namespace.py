@@ -2,6 +2,7 @@
 
 import pytest
 from celery import Celery
+from chard_worker._common.errors import ChardError
 from chard_worker._storage import connection, store
 from chard_worker.state import State
 
@@ -71,3 +72,21 @@ def test_a_watch_reports_only_its_own_app_and_earlier_releases(app_with, redis):
         redis.publish("session:old:data", '{"change": "updated", "version": 1}')
         north.session("own").write(1)
         assert [next(changes).id for _ in range(3)] == ["bulk", "old", "own"]
+
+
+@pytest.mark.parametrize("backend", [None, "rpc://", "cache+memory://"])
+def test_without_results_in_redis_the_store_is_the_broker(redis, backend):
+    """`StoreSettingsTests.swift` expects the same prefixes."""
+    connection.connect = lambda _: redis
+    app = Celery(broker="redis://redis.invalid/2", backend=backend, set_as_current=False)
+    app.conf.broker_transport_options = {"global_keyprefix": "a:"}
+    found = store.of_app(app)
+    assert found.connection.settings.url == "redis://redis.invalid:6379/2"
+    assert found.step_keys("x", {}) == ["a:chard-own:chard-once-x"]
+    assert found.checkpoint_key("7") == "a:chard-checkpoint-{a:chard-own:celery-task-meta-7}"
+
+
+def test_several_broker_urls_are_no_store():
+    app = Celery(broker="redis://a.invalid;redis://b.invalid", set_as_current=False)
+    with pytest.raises(ChardError, match="the only broker"):
+        store.of_app(app)

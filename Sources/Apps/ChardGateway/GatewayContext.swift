@@ -18,7 +18,7 @@ final class GatewayContext: Sendable {
     var logger: Logger { celery.logger }
 
     init(celery: Celery, settings: GatewaySettings, clock: any EngineClock = SystemClock()) throws(GatewayError) {
-        guard let results = celery.results else {
+        guard let results = celery.store else {
             throw GatewayError(
                 "cannot start the gateway without Redis: it stores tasks and limits there; set result_backend.url"
             )

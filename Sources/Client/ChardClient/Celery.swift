@@ -24,6 +24,10 @@ public final class Celery: Sendable {
     package let processID = ProcessInfo.processInfo.processIdentifier
     /// The result backend; nil when none is configured.
     package let results: RedisResults?
+    /// Chard's store, if that is the broker. Use ``store``.
+    let brokerStore: RedisResults?
+    /// The permissions that the broker's user lacks for that store; nil until the broker has been asked.
+    let storeDenials = Mutex<[String]?>(nil)
     /// Replace the configured servers, if set.
     package let stores: Stores?
     /// What keeps this process from working, for its health and its log.
@@ -69,6 +73,17 @@ public final class Celery: Sendable {
                 url: url,
                 keys: configuration.encryption.keys,
                 isBroker: isBroker,
+                onDenial: onDenial
+            )
+        }
+        let storeURL = stores == nil && configuration.isStoreInBroker ? configuration.store.url : nil
+        brokerStore = storeURL.map { [onDenial] url in
+            RedisResults(
+                configuration.store,
+                url: url,
+                keys: configuration.encryption.keys,
+                isBroker: true,
+                holdsResults: false,
                 onDenial: onDenial
             )
         }
@@ -149,6 +164,7 @@ public final class Celery: Sendable {
             box = nil
         }
         results?.close()
+        brokerStore?.close()
         disconnectState()
     }
 

@@ -246,8 +246,8 @@ extension ConfigKeys {
         )
         public static let revokeExpires = ConfigKey(
             "revoke_expires",
-            "How long a revoked task ID is remembered, 1s to 365d. Set it above the longest delay of any task that "
-                + "you might revoke. Default: 3h.",
+            "How long a revoked task ID is remembered at least, 1s to 365d. A generated ID is also remembered until "
+                + "its message is discarded. Default: 3h.",
             environment: "CELERY_WORKER_REVOKE_EXPIRES"
         )
         public static let nativeDelayedDelivery = ConfigKey(

@@ -8,6 +8,15 @@ extension RedisClient {
         return try await pipeline([question], timeout: timeout).first?.integer != 0
     }
 
+    /// Those of the commands that the user may not run. Each is a name followed by its arguments.
+    package func denied(among commands: [[String]], timeout: Duration) async throws(RedisError) -> [[String]] {
+        let questions = commands.map { RedisCommand(evaluateSource: .permits, keys: [], arguments: $0) }
+        let replies = try await pipeline(questions, timeout: timeout)
+        // A single error is about its command, but a server that is busy or loading rejects every question.
+        if replies.allSatisfy({ $0.integer == nil }), let error = replies.first?.firstError { throw .server(error) }
+        return zip(commands, replies).filter { $0.1.integer == 0 }.map { $0.0 }
+    }
+
     /// Asks the primaries and the replicas of a cluster, because a subscriber may be connected to any of them.
     func askReachableNodes(
         _ command: RedisCommand,

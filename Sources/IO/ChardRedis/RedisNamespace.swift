@@ -13,7 +13,7 @@ import Synchronization
 /// `python/chard_worker/_storage/namespace.py` is the counterpart.
 package final class RedisNamespace: Sendable {
     /// Follows the app's prefix if Chard cannot write results as the app does.
-    private static let ownResults = "chard-own:"
+    package static let ownResults = "chard-own:"
     /// The first half of every mark.
     /// `is_own.lua` searches for it.
     private static let markStart = "c4a2d5e5"

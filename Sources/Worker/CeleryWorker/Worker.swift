@@ -44,6 +44,7 @@ public final class Worker: Service {
         try celery.registry.check()
         core = try WorkerCore(celery: celery, configuration: configuration, nodename: nodename, logger: logger)
         try FlowKeyCheck.check(celery.registry, configuration.catalogue)
+        try StoreCheck(celery).checkSettings()
         try core.prepareStartupChecks()
         follower = SettingsFollower(core)
         let core = core
@@ -91,6 +92,8 @@ public final class Worker: Service {
     }
 
     private func live() async throws -> Report {
+        let storeCheck = StoreCheck(core.celery)
+        try await storeCheck.checkPermissions()
         async let flow: Void = core.flow.start()
         await core.revocations.start()
         await flow
@@ -121,6 +124,8 @@ public final class Worker: Service {
         }
         do {
             try await waitForConnection()
+            // The first check decides nothing during an outage of the broker.
+            try await storeCheck.checkPermissions()
         } catch {
             core.drainPython()
             await core.stopPython(since: .now)

@@ -28,11 +28,11 @@ package final class TaskServices: EngineComponent {
         let settings = context.configuration.resultBackend
         rpc = settings.isRPC ? RPCResults(context.celery, settings) : nil
         results = context.celery.workerStore
-        leases = results?.leases(context.configuration)
+        leases = context.celery.taskStore?.leases(context.configuration)
         middleware = RunMiddleware(context.celery)
         backend = results ?? rpc
         documents = ResultDocuments(context: context)
-        checkpoints = results?.checkpoints(context.configuration.worker)
+        checkpoints = context.celery.taskStore?.checkpoints(context.configuration.worker)
     }
 
     var workflow: Workflow { Workflow(services: self) }
@@ -43,7 +43,7 @@ package final class TaskServices: EngineComponent {
     func store(_ document: ResultDocument, of run: TaskRun) async throws {
         guard let backend else { return }
         run.state.withLock { $0.hasStoredState = true }
-        guard let hold = run.delivery.hold, let leases else {
+        guard let hold = run.delivery.hold, let leases, results != nil else {
             return try await backend.store(document, for: run.message)
         }
         guard try await leases.store(document, hold.lease) else {

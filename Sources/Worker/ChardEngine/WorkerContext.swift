@@ -25,7 +25,7 @@ package final class WorkerContext: Sendable {
         self.logger = logger
         envelopes = celery.envelopes
         audit = RejectionAudit(celery, nodename: nodename)
-        if configuration.signing?.mode == .strict, celery.resultStore == nil {
+        if configuration.signing?.mode == .strict, celery.resultStore == nil, celery.store == nil {
             throw CeleryError.notRunning(
                 "signing.mode is strict, which needs Redis to detect replays; set result_backend.url"
             )

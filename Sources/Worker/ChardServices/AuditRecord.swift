@@ -103,12 +103,12 @@ extension Celery {
     private static let recordsPerPage = 200
 
     private func key(of log: AuditRecord.Log) -> String? {
-        results.map { "\($0.commands.globalPrefix)chard-\(log.rawValue)-\(place)" }
+        store.map { "\($0.commands.globalPrefix)chard-\(log.rawValue)-\(place)" }
     }
 
     /// Appends an entry for the monitors. Does nothing without Redis.
     package func audit(_ record: AuditRecord, in log: AuditRecord.Log = .commands) async throws {
-        guard let results, let stream = key(of: log) else { return }
+        guard let store, let stream = key(of: log) else { return }
         let json = JSONWriter.bytes(record.storedValue)
         let command = RedisCommand(
             "XADD",
@@ -120,7 +120,7 @@ extension Celery {
             "deed",
             configuration.encryption.keys?.encrypt(json) ?? json
         )
-        _ = try await results.client.send(command, timeout: .seconds(3))
+        _ = try await store.client.send(command, timeout: .seconds(3))
     }
 
     /// Returns a page of the entries after a position, oldest first. Entries that cannot be read are skipped.
@@ -128,9 +128,9 @@ extension Celery {
         in log: AuditRecord.Log,
         after place: AuditRecord.StreamID?
     ) async throws -> [(place: AuditRecord.StreamID, record: AuditRecord)] {
-        guard let results, let stream = key(of: log) else { return [] }
+        guard let store, let stream = key(of: log) else { return [] }
         let start = place.map { "\($0.milliseconds)-\($0.number + 1)" } ?? "-"
-        let reply = try await results.client.send(
+        let reply = try await store.client.send(
             RedisCommand("XRANGE", key: stream, start, "+", "COUNT", Self.recordsPerPage)
         )
         return (reply.array ?? []).compactMap { entry in

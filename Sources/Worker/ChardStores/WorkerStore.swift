@@ -9,6 +9,8 @@ package protocol WorkerStore: ResultStore, TokenStore {
 
 extension Celery {
     package var workerStore: (any WorkerStore)? { resultStore as? any WorkerStore }
+    /// Holds leases, steps and checkpoints. Unlike ``workerStore``, it also exists without a result backend.
+    package var taskStore: (any WorkerStore)? { stores == nil ? store : workerStore }
 }
 
 extension RedisResults: WorkerStore {

@@ -75,7 +75,7 @@ def _redis(app: Celery, kind: type, url: str | None, report: Report) -> Results:
     try:
         address = redis_url.build(app, kind, url)
     except Unsupported as error:
-        report.note(f"Chard does not connect to the result backend, so features that need Redis are off: {error}")
+        report.note(f"Chard does not connect to the result backend, so it cannot keep its own state there: {error}")
         return Results(is_foreign=True)
 
     options = conf.result_backend_transport_options or {}

@@ -41,7 +41,7 @@ def of_app(app: Celery, url: str | None) -> Settings:
         backend_prefix(app),
         session_ttl(app),
         environment_prefix=environment.key_prefix(app),
-        own_prefix=None if own is None else _in_environment(app, "" if reads_as_none(own) else own),
+        own_prefix=None if own is None else in_environment(app, "" if reads_as_none(own) else own),
     )
 
 
@@ -51,10 +51,11 @@ def backend_prefix(app: Celery) -> str:
     section = backend.translate(app, Report(False)).section
     if not section and _is_cluster(app):
         section = {"key_prefix": (app.conf.result_backend_transport_options or {}).get("global_keyprefix") or ""}
-    return _in_environment(app, (section | (own if isinstance(own, dict) else {})).get("key_prefix", ""))
+    return in_environment(app, (section | (own if isinstance(own, dict) else {})).get("key_prefix", ""))
 
 
-def _in_environment(app: Celery, prefix: str) -> str:
+def in_environment(app: Celery, prefix: str) -> str:
+    """Returns a key prefix with the part of the app's environment."""
     name = environment.name_of(app)
     return environment.redis_prefix(prefix, name) if name else prefix
 

@@ -1,4 +1,4 @@
-"""Where steps and checkpoints are stored: beside the results, under the same keys as in `ChardStores` in Swift."""
+"""Where steps and checkpoints are stored: in Chard's store, under the same keys as in `ChardStores` in Swift."""
 
 import binascii
 import hashlib
@@ -10,13 +10,14 @@ from uuid import UUID
 from celery import Celery
 from kombu.utils import json as kombu_json
 
+from .._common import redis_transport
 from .._common.errors import ChardError
 from .._patches import environment
 from .._patches.owner import CLIENT, TENANT, former
-from .._settings import backend
+from .._settings import backend, broker
 from .._settings.report import Report
 from .connection import Connection
-from .settings import BACKEND_SETTING, CLUSTER_SCHEMES, Settings, backend_prefix
+from .settings import BACKEND_SETTING, CLUSTER_SCHEMES, Settings, backend_prefix, in_environment
 
 _KEYS = {"url", "key_prefix"}
 
@@ -65,15 +66,25 @@ def of_app(app: Celery) -> Store:
         if not isinstance(own, dict) or not all(isinstance(value, str) for value in own.values()) or own.keys() - _KEYS:
             raise ChardError(f'{BACKEND_SETTING} must be a dict with the strings "url", "key_prefix" or both')
         url = (backend.translate(app, Report(False)).section | own).get("url")
-        if not url or url.startswith("rpc"):
-            raise ChardError(
-                "checkpoints and once need Redis, and the app has no Redis result backend; set "
-                f'app.conf.{BACKEND_SETTING} = {{"url": "redis://…"}} to the Redis that Chard\'s workers use'
-            )
-        settings = Settings(url, backend_prefix(app), environment_prefix=environment.key_prefix(app))
+        if url and not url.startswith("rpc"):
+            settings = Settings(url, backend_prefix(app), environment_prefix=environment.key_prefix(app))
+        else:
+            settings = _in_broker(app)
         vars(app).setdefault("_chard_store", Store(Connection(settings)))
     store: Store = app._chard_store
     return store
+
+
+def _in_broker(app: Celery) -> Settings:
+    """The store of an app without a Redis result backend. `WorkerConfiguration+Store.swift` is the counterpart."""
+    section = broker.translate(app, Report(False)) if redis_transport.is_broker_of(app) else {}
+    if "url" not in section:
+        raise ChardError(
+            "checkpoints and once need Redis as the result backend or as the only broker; set "
+            f'app.conf.{BACKEND_SETTING} = {{"url": "redis://…"}} to the Redis that Chard\'s workers use'
+        )
+    prefix = in_environment(app, section.get("redis", {}).get("key_prefix", ""))
+    return Settings(section["url"], prefix + backend.OWN_PREFIX, environment_prefix=prefix)
 
 
 def owner_text(header: object) -> str | None:

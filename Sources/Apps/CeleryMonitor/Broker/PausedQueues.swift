@@ -24,7 +24,7 @@ struct PausedQueue: Sendable, Codable, Hashable {
     var until: Double?
 }
 
-/// The queues that are paused. Kept in the Redis of the results, so that other monitors and a restarted one know of
+/// The queues that are paused. Kept in Chard's store, so that other monitors and a restarted one know of
 /// them; without one, in memory only.
 final class PausedQueues: Sendable {
     private struct State {
@@ -40,8 +40,8 @@ final class PausedQueues: Sendable {
     init(_ celery: Celery) {
         let configuration = celery.configuration
         flow = try? FlowControl(celery)
-        client = configuration.resultBackend.url.map { RedisClient(url: $0) }
-        key = configuration.resultBackend.keyPrefix + "chard:monitor:paused"
+        client = celery.store.map { RedisClient(url: $0.client.url) }
+        key = configuration.store.keyPrefix + "chard:monitor:paused"
     }
 
     /// As last read.

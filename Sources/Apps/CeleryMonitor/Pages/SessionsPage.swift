@@ -101,7 +101,7 @@ struct SessionsPage: Page {
     /// The worker that runs the ordered tasks of this ID.
     private func owner(_ monitor: Monitor) async -> String? {
         let configuration = monitor.celery.configuration
-        guard let partitions = configuration.catalogue.partitions, let client = monitor.celery.resultClient else {
+        guard let partitions = configuration.catalogue.partitions, let client = monitor.celery.store?.client else {
             return nil
         }
         guard let table = try? await monitor.ask(.redis, { try await PartitionTable(client, configuration).read() }),

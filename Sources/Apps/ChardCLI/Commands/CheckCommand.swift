@@ -33,12 +33,14 @@ struct CheckCommand: AsyncParsableCommand {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
         try celery.checkKeysOfPythonTasks()
+        if configuration.python != nil { try StoreCheck(celery).checkSettings() }
         var findings = Self.settings(configuration)
         findings += CheckCertificates.findings(configuration)
         findings += await EnvironmentSetup.findings(configuration)
         findings += await CheckBroker.findings(configuration)
         findings = SettingsCheck.adding(await CheckFlow.held(configuration), to: findings)
         findings += await CheckResultBackend.findings(configuration)
+        findings += await CheckBrokerStore.findings(celery)
         findings += await CheckStores.findings(configuration)
         findings += await CheckProcesses.findings(configuration)
         findings += await OutboxCheck.findings(configuration)

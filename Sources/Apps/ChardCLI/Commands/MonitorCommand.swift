@@ -58,6 +58,8 @@ struct MonitorCommand: AsyncParsableCommand {
         try chosen.applyFlowerVariables(ProcessInfo.processInfo.environment, logger: celery.logger)
         let brokers = try chosen.brokers.map { ($0, try monitored($0, beside: configuration, logger: celery.logger)) }
         defer { for (_, celery) in brokers { celery.close() } }
+        await celery.checkStore()
+        for (_, celery) in brokers { await celery.checkStore() }
         let companion = try ClusterMember.member(of: celery, targets: [])
         await companion?.prepare()
         let listening = AsyncStream.makeStream(of: String.self)

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardRedis
 import ChardStores
 
 /// One partition as broker and Redis show it.
@@ -22,14 +21,10 @@ struct PartitionRow {
         for queue in partitions.queues { statuses.append(try await broker.status(of: queue.name)) }
         broker.stop()
         var view = PartitionTable.View()
-        if let url = configuration.resultBackend.url {
-            let client = RedisClient(
-                url: url,
-                options: RedisClientOptions(timeout: configuration.resultBackend.timeout)
-            )
-            defer { client.close() }
-            view = try await PartitionTable(client, configuration).read()
-        }
+        let celery = Celery(configuration: configuration.quiet)
+        defer { celery.close() }
+        await celery.checkStore()
+        if let store = celery.store { view = try await PartitionTable(store.client, configuration).read() }
         return statuses.enumerated().map { number, status in
             PartitionRow(
                 number: number,

@@ -32,7 +32,7 @@ final class Reencryption {
     ///
     /// - Returns: How many ciphertexts each key had, or nil if no store is configured.
     func run() async throws -> [Use: Int]? {
-        let servers = Set([configuration.resultBackend.url, configuration.state.url].compactMap { $0 })
+        let servers = Set([configuration.store.url, configuration.state.url].compactMap { $0 })
         let database = configuration.section(ProcessSettings.self).url
         guard !servers.isEmpty || database != nil else { return nil }
         for url in servers { try await scan(url) }

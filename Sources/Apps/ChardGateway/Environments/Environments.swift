@@ -92,7 +92,7 @@ extension RoutingSettings {
                 throw GatewayError("\(source) is the gateway's own environment, so it cannot have other servers")
             }
             let configuration = try own.inEnvironment(target.name, overriding: target.overrides, source: source)
-            guard configuration.resultBackend.url != nil else {
+            guard configuration.store.url != nil else {
                 throw GatewayError("\(source) has no Redis for its results; set result_backend to a redis:// URL")
             }
             return configuration

@@ -100,7 +100,7 @@ actor InFlightSweeper {
         in celery: Celery?,
         progressInApp: [InFlightTask.Progress]?
     ) async throws -> [String] {
-        guard let celery, let results = celery.results else { return tasks.map(\.id) }
+        guard let celery, let results = celery.store else { return tasks.map(\.id) }
 
         async let purgeTimes = celery.purgeTimes()
         let progress: [InFlightTask.Progress]

@@ -15,7 +15,7 @@ package enum GatewayReplicas {
 
     /// The replicas that have reported in the last 20 s. The list is empty if no Redis is configured.
     package static func all(_ celery: Celery) async throws -> [Replica] {
-        guard let results = celery.results else { return [] }
+        guard let results = celery.store else { return [] }
         let key = results.commands.globalPrefix + "chard:gateway:replicas"
         let reports = try await results.client.evaluate(GatewayScripts.listReplicas, keys: [key]).array ?? []
         return reports.compactMap { reply in

@@ -202,14 +202,14 @@ package final class BrokerHoldingQueues: Sendable {
 
     /// The holding queues of a queue that may have messages, and then its turn queue.
     package func sources(of queue: String) async throws -> [String] {
-        let numbers: [Int]
-        if celery.holdStore != nil {
-            numbers = try await survey(queue).filled
-        } else {
+        var numbers: [Int] = []
+        if celery.holdStore != nil { numbers = try await survey(queue).filled }
+        // Workers of earlier releases have no store in the broker, and use the index instead.
+        if celery.holdStore == nil || celery.configuration.isStoreInBroker {
             let index = BrokerLineIndex(celery)
             var cursor = 0
             try await index.refresh()
-            numbers = index.lines(of: queue, from: &cursor, count: .max).map(\.holdingQueue)
+            numbers += index.lines(of: queue, from: &cursor, count: .max).map(\.holdingQueue)
         }
         return numbers.map { ParkedMessage.holdingQueue($0, of: queue) } + [ParkedMessage.turns(of: queue)]
     }

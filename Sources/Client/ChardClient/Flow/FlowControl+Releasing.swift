@@ -136,6 +136,7 @@ extension Celery {
     }
 
     fileprivate func deleteParked(of queue: String, includingDelayed: Bool = false) async throws -> Int {
+        await checkStore()
         let holdingQueues = BrokerHoldingQueues(self)
         defer { holdingQueues.close() }
         var count = 0

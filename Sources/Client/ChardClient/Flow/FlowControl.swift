@@ -18,7 +18,7 @@ public struct FlowControl: Sendable {
     /// - Throws: `CeleryError` without one.
     public init(_ celery: Celery) throws {
         guard let store = celery.holdStore else {
-            throw CeleryError.notRunning("flow control needs Redis as the result backend; set result_backend.url")
+            throw CeleryError.notRunning("flow control needs Redis; set result_backend.url, or pass -A with your app")
         }
         self.celery = celery
         self.store = store

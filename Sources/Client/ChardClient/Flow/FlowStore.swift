@@ -182,7 +182,7 @@ struct FlowStore: HoldStore {
 
 extension Celery {
     /// Nil without Redis.
-    var flowStore: FlowStore? { results.map { FlowStore($0, hostPrefix: place) } }
+    var flowStore: FlowStore? { store.map { FlowStore($0, hostPrefix: place) } }
 
     /// Separates the keys of virtual hosts. Empty for the default one.
     package var place: String {

@@ -11,6 +11,10 @@ package final class RedisResults: ResultReader {
     package let client: RedisClient
     package let echoes: ResultEchoes
     package let fullServer: FullServer?
+    /// False for Chard's store in the broker, where workers store no states of tasks.
+    package let holdsResults: Bool
+    /// Whether the broker's ACL has turned out to deny the store. See `Celery.checkStore`.
+    let denied = Atomic<Bool>(false)
     private let subscriber = Mutex<RedisSubscriber?>(nil)
     private let url: RedisURL
 
@@ -19,9 +23,11 @@ package final class RedisResults: ResultReader {
         url: RedisURL,
         keys: KeyRing? = nil,
         isBroker: Bool = false,
+        holdsResults: Bool = true,
         onDenial: RedisDenialHandler? = nil
     ) {
         self.url = url
+        self.holdsResults = holdsResults
         commands = RedisResultCommands(
             keyPrefix: settings.keyPrefix,
             expires: settings.expires,
@@ -37,6 +43,7 @@ package final class RedisResults: ResultReader {
             isCluster: url.isCluster
         )
         var options = RedisClientOptions(timeout: settings.timeout, onDenial: onDenial)
+        options.connectsOnFirstCall = !holdsResults
         options.connection.clientName = "chard"
         options.connection.awaitsReplica = url.hasSuccessors
         options.connection.scripts =
@@ -47,6 +54,9 @@ package final class RedisResults: ResultReader {
         client = RedisClient(url: url, options: options)
         echoes = ResultEchoes(client: client, commands: commands)
     }
+
+    /// Whether the process must work as it would without this Redis.
+    package var isDenied: Bool { denied.load(ordering: .relaxed) }
 
     /// Stores a state unless it is late; returns when it is stored.
     package func store(_ document: ResultDocument) async throws {

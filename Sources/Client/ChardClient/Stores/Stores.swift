@@ -5,7 +5,7 @@ import ChardState
 package struct Stores: Sendable {
     package var broker: any Broker
     package var results: any ResultStore
-    /// The store for flow control, which is not enforced if this is nil.
+    /// The store for flow control; nil stands for a worker without Redis.
     package var holds: (any HoldStore)?
     package var clock: any EngineClock
     /// Sessions and other shared state.

@@ -91,7 +91,7 @@ package struct AppSettings: Sendable {
         checkBroker(final, context: context)
         checkEncryptionAndSigning(final, context: context)
         recordResultBackend(final.resultBackend)
-        if final.resultBackend.url == nil { rejectTasksThatNeedRedis(context: context) }
+        if final.resultBackend.url == nil, !final.brokerCanBeStore { rejectTasksThatNeedRedis(context: context) }
     }
 
     private func checkBroker(_ final: WorkerConfiguration, context: SettingsContext) {

@@ -40,7 +40,7 @@ final class Mingle {
     }
 
     private func hello(_ oid: String) -> ControlRequest {
-        let revoked = core.revocations.snapshot.map(CeleryValue.string)
+        let revoked = core.revocations.forNeighbours.map(CeleryValue.string)
         var request = ControlRequest(
             "hello",
             arguments: ["from_node": .string(core.nodename), "revoked": .array(revoked), "only_new": true]

@@ -57,6 +57,7 @@ struct WorkerControls: Sendable {
     /// Stops a task that runs (`revoke(terminate=True)`); the signal by its name, e.g. `SIGTERM`.
     var terminate: Action<(run: TaskRun, signal: String)>? = { core, input in
         let signal = SignalName.number(of: input.signal) ?? SignalName.terminate
+        core.revocations.endPending(after: input.run)
         core.settlement.end(input.run, .terminated(signal: signal), as: .revoked(reason: "terminated"))
     }
 

@@ -25,7 +25,7 @@ struct HelloCommand: ControlCommand {
 
         let sent = revoked?.arrayValue?.compactMap(\.stringValue) ?? []
         let omitted = Set(onlyNew == true ? sent : [])
-        let ids = core.revocations.snapshot.filter { !omitted.contains($0) }
+        let ids = core.revocations.forNeighbours.filter { !omitted.contains($0) }
         return [
             "revoked": .array(ids.map(CeleryValue.string)),
             "clock": .int(core.control.clock.forward()),

@@ -34,7 +34,9 @@ final class PartitionMember: Sendable {
     /// Whether `cancel_consumer` has told it to leave the partitions to others.
     private let isPaused = Atomic<Bool>(false)
     private let name: String
-    private let table: PartitionTable?
+    private let redis: RedisResults?
+    private let configuredTable: PartitionTable?
+    private var table: PartitionTable? { redis?.isDenied == true ? nil : configuredTable }
     private let logger: Logger
     private let state = Mutex(State())
 
@@ -47,7 +49,8 @@ final class PartitionMember: Sendable {
         self.broker = broker
         logger = site.logger
         name = site.nodename
-        table = site.celery.results.map { PartitionTable($0.client, configuration) }
+        redis = site.celery.store
+        configuredTable = redis.map { PartitionTable($0.client, configuration) }
     }
 
     // MARK: Life
@@ -235,7 +238,7 @@ extension PartitionTable {
     /// others.
     package init(_ client: RedisClient, _ configuration: WorkerConfiguration) {
         let settings = configuration.catalogue.partitions ?? PartitionSettings()
-        let prefix = configuration.resultBackend.keyPrefix + settings.keyPrefix
+        let prefix = configuration.store.keyPrefix + settings.keyPrefix
         self.init(client: client, prefix: "\(prefix)\(settings.count):", exchange: settings.exchange)
     }
 }

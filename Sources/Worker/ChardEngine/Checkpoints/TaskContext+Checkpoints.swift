@@ -88,7 +88,7 @@ extension TaskContext {
 
     private func checkpoints() throws(CheckpointError) -> any CheckpointLedger {
         guard let checkpoints = services.checkpoints else {
-            throw .notAvailable("they need Redis as the result backend; set result_backend.url")
+            throw .notAvailable("they need Redis; set result_backend.url")
         }
         guard PoolMembership.current == nil else {
             throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")

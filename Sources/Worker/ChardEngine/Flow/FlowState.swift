@@ -20,7 +20,9 @@ final class FlowState: Sendable {
     }
 
     /// The store of limits, claims and lines. Nil without Redis.
-    let store: (any HoldStore)?
+    var store: (any HoldStore)? { redis?.isDenied == true ? nil : holdStore }
+    private let holdStore: (any HoldStore)?
+    private let redis: RedisResults?
     /// The index of lines in the broker, which is used without Redis.
     let index: BrokerLineIndex
     var lines: any LineStore { store ?? index }
@@ -34,7 +36,8 @@ final class FlowState: Sendable {
     private let hasOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
-        store = celery.holdStore
+        holdStore = celery.holdStore
+        redis = celery.store
         index = BrokerLineIndex(celery)
         holdingQueues = BrokerHoldingQueues(celery)
         clock = celery.clock

@@ -68,7 +68,7 @@ package final class FlowSupervisor: EngineComponent {
     /// Loads the pauses before anything is consumed. If Redis does not respond, `run` loads them later.
     package func start() async {
         followRules()
-        guard state.store != nil else { return warnOfMissingFlow() }
+        guard state.store != nil else { return }
         warnOfDroppedUpdates()
         for text in pool.consumed.compactMap(FlowKeyCheck.warning) { logger.warning("\(text)") }
         _ = try? await withTimeout(Self.startTimeout, "loading pauses", clock: clock) {
@@ -79,7 +79,9 @@ package final class FlowSupervisor: EngineComponent {
     /// Runs the periodic jobs until it is cancelled.
     package func run() async {
         guard let store = state.store else { return await BackgroundLoop.run([linesLoop()]) }
-        await BackgroundLoop.run([linesLoop(), holdsLoop(store), duplicatesLoop(store), fairnessLoop()])
+        var loops = [linesLoop(), holdsLoop(store), duplicatesLoop(store), fairnessLoop()]
+        if configuration.isStoreInBroker { loops.append(IndexedTaskReturn(resources, state).loop) }
+        await BackgroundLoop.run(loops)
     }
 
     private func linesLoop() -> BackgroundLoop {
@@ -157,19 +159,6 @@ package final class FlowSupervisor: EngineComponent {
         for name in pool.runners.read(\.exhaustedLimits).sorted(by: { $0.text < $1.text }) {
             try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.retryTimeout)
         }
-    }
-
-    private func warnOfMissingFlow() {
-        let tasks = pool.lanes.all.flatMap(\.tasks.values).filter { $0.rules.flow != nil }
-        let names = Set(tasks.map(\.task.name)).sorted()
-        guard !names.isEmpty, celery.stores == nil else { return }
-        logger.warning(
-            """
-            concurrency, unique, debounce, throttle and fair need Redis as the result backend; without it they are not \
-            enforced for \
-            \(names.joined(separator: ", "))
-            """
-        )
     }
 
     private func warnOfDroppedUpdates() {

@@ -6,7 +6,8 @@ struct AdmissionGate: Gate {
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool {
-        run.message.eta != nil || run.message.expires != nil || !revocations.isEmpty
+        run.message.eta != nil || run.message.expires != nil
+            || (!revocations.isEmpty && revocations.revocation(of: run.message) != nil)
     }
 
     func check(_ run: TaskRun) -> Verdict {
@@ -14,7 +15,9 @@ struct AdmissionGate: Gate {
         switch Admission.decide(run.message, task: run.known, now: clock.wallTime, revocation: revocation) {
         case .run: return .pass
         case .later(_, let eta): return .wait(.until(eta))
-        case .turnAway(let refusal): return .refuse(refusal)
+        case .turnAway(let refusal):
+            if revocation == .id { revocations.endPending(after: run) }
+            return .refuse(refusal)
         }
     }
 }

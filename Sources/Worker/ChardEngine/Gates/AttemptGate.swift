@@ -13,7 +13,7 @@ struct AttemptGate: Gate {
     }
 
     func check(_ run: TaskRun) async throws -> Verdict {
-        guard let results else { return .pass }
+        guard let results, !results.isDenied else { return .pass }
         let message = run.message
         let revoked = { Verdict.refuse(.revoked(message, by: .id, ignoresResult: run.ignoresResult)) }
         guard SendAttempt.guards(message.id), let attempt = SendAttempt(message) else {

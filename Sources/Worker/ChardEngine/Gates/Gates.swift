@@ -26,7 +26,7 @@ final class Gates: Sendable {
     ) {
         let clock = services.clock
         let replay = ReplayGate(services.context)
-        attempt = AttemptGate(results: services.celery.results, logger: services.logger)
+        attempt = AttemptGate(results: services.celery.store, logger: services.logger)
         admission = AdmissionGate(revocations: revocations, clock: clock)
         let state = flow.state
         let keys = flow.keys
@@ -60,6 +60,7 @@ final class Gates: Sendable {
             self.replay + [
                 attempt,
                 admission,
+                StoredRevocationGate(services.resources, revocations),
                 lastAttempt,
                 server,
                 pause,

@@ -18,7 +18,7 @@ struct ReplayGate: Gate {
     private let worker = TaskID.make()
 
     init?(_ context: WorkerContext) {
-        guard context.configuration.signing?.mode == .strict, let results = context.celery.results else { return nil }
+        guard context.configuration.signing?.mode == .strict, let results = context.celery.store else { return nil }
         self.results = results
         clock = context.clock
         logger = context.logger

@@ -61,6 +61,7 @@ final class DelayedTaskRecord: Sendable {
 
     /// Queues a change, and starts writing unless a write is under way.
     private func enqueue(_ change: Change, for id: String) {
+        guard !store.results.isDenied else { return }
         let startsWriting = state.withLock { state in
             state.changes[id] = change
             return !exchange(&state.isWriting, with: true)

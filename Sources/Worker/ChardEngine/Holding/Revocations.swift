@@ -11,22 +11,28 @@ import Synchronization
 /// They come by broadcast, and by Redis: whoever carries out a revoke also writes it there and tells all workers by
 /// Pub/Sub, so that a revoke outlives restarts and reaches workers that were away. Without Redis they live in memory,
 /// as Celery's do, and come along with mingle.
+///
+/// A revocation lasts for `worker.revoke_expires`, and beyond that while it is pending (`RevocationStore+Pending.swift`).
 package final class Revocations: Sendable {
     private struct State {
         var ids: RevokedIDs
         var stamps: RevokedStamps
+        /// Revoked tasks whose message has not been discarded. They do not expire.
+        var pending: RevokedIDs
         /// Revoked tasks that are delayed, and until when they stay revoked, in seconds since 1970.
         var kept: [String: Double] = [:]
         /// How many of those there were after the last cleanup.
         var keptCount = 0
         var following: Task<Void, Never>?
         var isRead = false
+
+        func contains(_ id: String) -> Bool { ids.contains(id) || pending.contains(id) || kept[id] != nil }
     }
 
     private let state: Mutex<State>
     /// Whether anything is revoked at all: what a task pays while nothing is.
     private let hasAny = Atomic<Bool>(false)
-    let store: RevocationStore?
+    private let configuredStore: RevocationStore?
     private let running: RunningTasks
     private let logger: Logger
 
@@ -38,27 +44,31 @@ package final class Revocations: Sendable {
         state = Mutex(
             State(
                 ids: RevokedIDs(limit: settings.revokesMax, lifetime: lifetime),
-                stamps: RevokedStamps(limit: settings.revokesMax)
+                stamps: RevokedStamps(limit: settings.revokesMax),
+                pending: RevokedIDs(limit: settings.revokesMax, lifetime: .infinity)
             )
         )
-        store = results.map { RevocationStore($0, limit: settings.revokesMax, lifetime: lifetime) }
+        configuredStore = results.map { RevocationStore($0, limit: settings.revokesMax, lifetime: lifetime) }
         self.running = running
         self.logger = logger
     }
 
     // MARK: Asking
 
+    /// Nil without Redis.
+    var store: RevocationStore? { configuredStore?.results.isDenied == true ? nil : configuredStore }
+
     var isEmpty: Bool { !hasAny.load(ordering: .relaxed) }
 
     package func contains(_ id: String) -> Bool {
         guard hasAny.load(ordering: .relaxed) else { return false }
-        return state.withLock { $0.ids.contains(id) || $0.kept[id] != nil }
+        return state.withLock { $0.contains(id) }
     }
 
     /// Whether and why a message is revoked: one atomic read while nothing is.
     func revocation(of message: TaskMessage) -> Revocation? {
         guard hasAny.load(ordering: .relaxed) else { return nil }
-        let (isRevoked, hasStamps) = state.withLock { ($0.ids.contains(message.id) || $0.kept[message.id] != nil, !$0.stamps.isEmpty) }
+        let (isRevoked, hasStamps) = state.withLock { ($0.contains(message.id), !$0.stamps.isEmpty) }
         if isRevoked { return .id }
         guard hasStamps, let names = message.stampedHeaders, !names.isEmpty else { return nil }
         return match(names: names, stamps: message.stamps).map(Revocation.stamp)
@@ -69,12 +79,19 @@ package final class Revocations: Sendable {
         state.withLock { $0.stamps.match(names: names, stamps: stamps) }
     }
 
-    /// The revoked ids, oldest first: the reply to `revoked`, and what `hello` exchanges
-    /// (`celery/worker/control.py`: the ids only, for their times mean nothing on another host).
-    package var snapshot: [String] {
+    /// The revoked ids, oldest first: the reply to `revoked`.
+    package var snapshot: [String] { ids(includingOlder: true) }
+
+    /// What `hello` exchanges (`celery/worker/control.py`: the ids only, for their times mean nothing on another host).
+    /// With Redis, a new worker reads the older ones there.
+    package var forNeighbours: [String] { ids(includingOlder: store == nil) }
+
+    private func ids(includingOlder: Bool) -> [String] {
         state.withLock { state in
             state.ids.purge(now: WallClock.seconds)
-            return state.ids.entries.map(\.id)
+            let recent = state.ids
+            let older = includingOlder ? state.pending.entries.filter { !recent.contains($0.id) } : []
+            return (older + recent.entries).map(\.id)
         }
     }
 
@@ -84,14 +101,14 @@ package final class Revocations: Sendable {
     /// the state REVOKED (`celery/worker/control.py`, _revoke). Never blocks.
     package func revoke(_ ids: [String]) {
         let now = WallClock.seconds
-        add(ids.map { RevokedIDs.Entry(id: $0, time: now) }, [])
+        addRevoked(ids.map { RevokedIDs.Entry(id: $0, time: now) })
         guard let store, !ids.isEmpty else { return }
         let runningIDs = Set(running.all.map(\.message.id))
         let waiting = ids.filter { !runningIDs.contains($0) }
         keep("tasks \(ids.prefix(3).joined(separator: ", "))") {
             try await store.save(ids: ids, now: now)
             try await self.keepIfDelayed(ids)
-            try await store.markRevoked(waiting)
+            if store.results.holdsResults { try await store.markRevoked(waiting) }
         }
     }
 
@@ -113,7 +130,7 @@ package final class Revocations: Sendable {
             case .map(let map): Array(map.keys)
             default: []
             }
-        add(ids.filter { !contains($0) }.map { RevokedIDs.Entry(id: $0, time: now) }, [])
+        addRevoked(ids.filter { !contains($0) }.map { RevokedIDs.Entry(id: $0, time: now) })
     }
 
     /// Lets these tasks run on this worker again, as `celery.worker.state.revoked.discard` does.
@@ -121,8 +138,28 @@ package final class Revocations: Sendable {
         state.withLock { state in
             for id in ids {
                 state.ids.remove(id)
+                state.pending.remove(id)
                 state.kept[id] = nil
             }
+        }
+    }
+
+    /// Ends the pending revocation of a run that is being discarded or terminated, once its message cannot return.
+    package func endPending(after run: TaskRun) {
+        let id = run.message.id
+        // Every worker has its own copy of a broadcast task.
+        guard run.delivery.lane.queue.broadcast == nil, state.withLock({ $0.pending.contains(id) }) else { return }
+        run.afterAcknowledgement { [self] isConfirmed in
+            guard isConfirmed else { return }
+            removePending([id])
+            // After a failure, the entry only stays until newer ones displace it.
+            try? await store?.noteDiscarded(id)
+        }
+    }
+
+    private func removePending(_ ids: [String]) {
+        state.withLock { state in
+            for id in ids { state.pending.remove(id) }
         }
     }
 
@@ -144,12 +181,18 @@ package final class Revocations: Sendable {
         hasAny.store(true, ordering: .relaxed)
     }
 
-    private func add(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp]) {
+    /// Adds tasks that have just been revoked.
+    private func addRevoked(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp] = []) {
+        add(ids, stamps, pending: ids.filter { TaskID.isNeverReused($0.id) })
+    }
+
+    private func add(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp], pending: [RevokedIDs.Entry] = []) {
         let isEmpty = state.withLock { state in
+            for entry in pending { state.pending.insert(entry.id, at: entry.time) }
             for entry in ids { state.ids.insert(entry.id, at: entry.time) }
             for stamp in stamps { state.stamps.insert(stamp) }
             state.ids.purge(now: WallClock.seconds)
-            return state.ids.isEmpty && state.stamps.isEmpty && state.kept.isEmpty
+            return state.ids.isEmpty && state.stamps.isEmpty && state.kept.isEmpty && state.pending.isEmpty
         }
         hasAny.store(!isEmpty, ordering: .relaxed)
     }
@@ -201,7 +244,7 @@ package final class Revocations: Sendable {
 
     /// Subscribes before it reads, so that no revoke falls between the two.
     private func follow(_ store: RevocationStore, _ isRead: () -> Void) async {
-        while !Task.isCancelled {
+        while !Task.isCancelled, !store.results.isDenied {
             do {
                 let format = try await store.announceFormat()
                 defer { format?.cancel() }
@@ -213,7 +256,8 @@ package final class Revocations: Sendable {
                     switch event {
                     case .message(let bytes):
                         let news = try await store.news(bytes)
-                        add(news.ids, news.stamps)
+                        addRevoked(news.ids, news.stamps)
+                        removePending(news.discarded)
                         add(kept: news.kept)
                     case .matched: break
                     case .gap: try await load(store)
@@ -228,7 +272,7 @@ package final class Revocations: Sendable {
 
     private func load(_ store: RevocationStore) async throws {
         let (ids, stamps) = try await store.load(now: WallClock.seconds)
-        add(ids, stamps)
+        add(ids, stamps, pending: try await store.loadPending())
         add(kept: try await store.loadKept(now: WallClock.seconds))
     }
 }

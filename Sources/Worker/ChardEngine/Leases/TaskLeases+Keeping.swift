@@ -36,7 +36,7 @@ extension TaskLeases {
         let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter(\.rules.isLeased).map(\.task.name) }).sorted()
         guard !names.isEmpty, celery.stores == nil else { return }
         logger.warning(
-            "leases need Redis as the result backend; without it the messages of \(names.joined(separator: ", ")) stay unacknowledged while they run"
+            "leases need Redis; without it the messages of \(names.joined(separator: ", ")) stay unacknowledged while they run"
         )
     }
 
@@ -77,7 +77,7 @@ extension TaskLeases {
     private func moveLapsed(_ leases: any LeaseLedger, _ patience: inout MonotonicTime) async throws {
         var failure: (any Error)?
         // Others see to it; this worker's publisher is about to close.
-        guard !broker.isDraining.load(ordering: .relaxed) else { return }
+        guard !broker.isDraining.load(ordering: .relaxed), store != nil else { return }
         for lane in pool.consumed where lane.hasLeases {
             let (queue, asked) = (lane.queue.name, clock.now)
             do {

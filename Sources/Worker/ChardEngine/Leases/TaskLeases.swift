@@ -9,15 +9,18 @@ import Synchronization
 package final class TaskLeases: EngineComponent {
     package let resources: EngineResources
     /// Nil without Redis; tasks that ask for a lease are then delivered like all others.
-    let store: (any LeaseLedger)?
+    var store: (any LeaseLedger)? { celery.taskStore == nil ? nil : ledger }
+    private let ledger: (any LeaseLedger)?
     let runs: Runs
     private let results: RedisResults?
     private let documents: ResultDocuments
     private let workflow: Workflow
+    private let messages: ResultMessages
 
     init(_ services: TaskServices) {
-        (resources, store, runs) = (services.resources, services.leases, services.runs)
+        (resources, ledger, runs) = (services.resources, services.leases, services.runs)
         (results, documents, workflow) = (services.celery.results, services.documents, services.workflow)
+        messages = ResultMessages(rpc: services.rpc, retrier: services.retrier)
     }
 
     /// The delivery with a lease to be taken; as it is when there is no Redis to keep it.
@@ -156,6 +159,11 @@ package final class TaskLeases: EngineComponent {
         guard let leases = store else { return false }
         // What has nothing to store must know all the same whether it still counts.
         guard let document = documents.document(plan, run) else { return await isStillHeld(hold, run, leases) }
+        // A store in the broker holds the lease, but no results.
+        guard celery.resultStore != nil else {
+            guard await isStillHeld(hold, run, leases) else { return false }
+            return await pool.runners.uncancelled { await self.messages.send(document, of: run.message, run.delivery) }
+        }
         let isStored = Mutex(false)
         let isDone = await pool.runners.uncancelled {
             await self.retrier.untilDone(run.delivery, false, "storing the result of \(run.message.label)") {

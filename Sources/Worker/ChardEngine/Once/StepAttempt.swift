@@ -28,8 +28,8 @@ final class StepAttempt: Sendable {
     private let state = Mutex(State())
 
     init(_ name: String, lifetime: Duration, scope: OnceScope, in context: TaskContext) throws(OnceError) {
-        guard let results = context.services.results else {
-            throw .notAvailable("they need Redis as the result backend; set result_backend.url")
+        guard let results = context.services.celery.taskStore else {
+            throw .notAvailable("they need Redis; set result_backend.url")
         }
         guard PoolMembership.current == nil else {
             throw .notAvailable("they are not supported with pool: processes; run the task on the worker's threads")

@@ -50,12 +50,12 @@ package final class Pipeline: EngineComponent {
         )
         resources = EngineResources(context, observers, embedding: embedding)
 
-        rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
+        rateLimits = RateLimits(results: celery.store, logger: logger, clock: context.clock)
         let flowParts = FlowComponents(resources, rateLimits)
         runs = Runs(resources, flowParts)
         services = TaskServices(runs, roster: observers.roster)
         leases = TaskLeases(services)
-        revocations = Revocations(configuration.worker, results: celery.results, running: runs.running, logger: logger)
+        revocations = Revocations(configuration.worker, results: celery.store, running: runs.running, logger: logger)
         let mover = MessageMover(resources: resources, holdingQueues: flowParts.state.holdingQueues)
         postponement = Postponement(mover, revocations)
 

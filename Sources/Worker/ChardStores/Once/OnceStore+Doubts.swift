@@ -140,5 +140,5 @@ extension OnceStore {
 
 extension Celery {
     /// Nil without Redis.
-    package var onceStore: OnceStore? { results.map { OnceStore(client: $0.client, results: $0.commands) } }
+    package var onceStore: OnceStore? { store.map { OnceStore(client: $0.client, results: $0.commands) } }
 }

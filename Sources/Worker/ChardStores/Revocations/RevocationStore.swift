@@ -11,15 +11,19 @@ import ChardRedis
 /// A delayed task can be due after its revocation has expired. So `chard-revoked.delayed` lists the delayed tasks, scored by
 /// the time until which a revocation must last, and `chard-revoked.kept` those of them that are revoked. Neither has a limit.
 ///
+/// `chard-revoked.pending` lists the revoked tasks whose message has not been discarded, scored by the time of their
+/// revocation. It has the same limit as the ids, and does not expire.
+///
 /// Pub/Sub ignores database numbers, so each message names its database. Earlier releases use the same channel without that.
 package struct RevocationStore: Sendable {
-    let results: RedisResults
-    private let limit: Int
+    package let results: RedisResults
+    let limit: Int
     let lifetime: Double
     let idsKey: String
     private let stampsKey: String
     let delayedKey: String
     let keptKey: String
+    let pendingKey: String
 
     /// - Parameters:
     ///   - limit: How many ids are kept at most; the oldest go first.
@@ -31,13 +35,16 @@ package struct RevocationStore: Sendable {
         idsKey = Self.idsKey(results)
         stampsKey = idsKey + "-stamps"
         (delayedKey, keptKey) = (idsKey + ".delayed", idsKey + ".kept")
+        pendingKey = Self.pendingKey(results)
     }
 
     static func idsKey(_ results: RedisResults) -> String { results.commands.namespace.revocationChannel }
+    static func pendingKey(_ results: RedisResults) -> String { idsKey(results) + ".pending" }
 
     var database: Int { results.client.url.database }
 
     package func save(ids: [String], now: Double) async throws {
+        try await savePending(ids, now: now)
         try await save(
             ids,
             in: idsKey,
@@ -99,17 +106,25 @@ package struct RevocationStore: Sendable {
         }
     }
 
+    /// The changes that a message on the channel announces.
+    package struct News: Sendable {
+        package var ids: [RevokedIDs.Entry] = []
+        package var stamps: [RevokedStamps.Stamp] = []
+        /// Revoked tasks that are delayed, with the end of their revocation.
+        package var kept: [String: Double] = [:]
+        /// Revoked tasks whose message has been discarded.
+        package var discarded: [String] = []
+    }
+
     /// What a message on the channel revokes in this database; nothing if it is invalid.
-    package func news(
-        _ bytes: [UInt8]
-    ) async throws -> (ids: [RevokedIDs.Entry], stamps: [RevokedStamps.Stamp], kept: [String: Double]) {
-        guard let news = try? JSONParser.parse(bytes) else { return ([], [], [:]) }
+    package func news(_ bytes: [UInt8]) async throws -> News {
+        guard let news = try? JSONParser.parse(bytes) else { return News() }
         let now = WallClock.seconds
         let time = news["time"]?.doubleValue ?? now
         var ids = (news["ids"]?.arrayValue ?? []).compactMap(\.stringValue)
         var stamps = (news["stamps"]?.arrayValue ?? []).compactMap(Self.stamp)
         if let origin = news["db"]?.intValue {
-            guard origin == database else { return ([], [], [:]) }
+            guard origin == database else { return News() }
         } else {
             // An earlier release has added them to its database's sets before it published.
             let scores = try await results.client.pipeline(ids.map { RedisCommand("ZSCORE", key: idsKey, $0) })
@@ -118,7 +133,12 @@ package struct RevocationStore: Sendable {
             if !stamps.isEmpty { stamps = try await load(now: now).stamps }
         }
         let kept = (news["kept"]?.mapValue ?? [:]).compactMap { id, end in end.doubleValue.map { (id, $0) } }
-        return (ids.map { RevokedIDs.Entry(id: $0, time: time) }, stamps, Dictionary(kept) { $1 })
+        return News(
+            ids: ids.map { RevokedIDs.Entry(id: $0, time: time) },
+            stamps: stamps,
+            kept: Dictionary(kept) { $1 },
+            discarded: (news["discarded"]?.arrayValue ?? []).compactMap(\.stringValue)
+        )
     }
 
     private static func stamp(_ pair: CeleryValue) -> RevokedStamps.Stamp? {

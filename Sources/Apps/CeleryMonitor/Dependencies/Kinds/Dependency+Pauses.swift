@@ -9,7 +9,7 @@ extension Dependency {
         var dependency = Dependency(ID("pauses"), "Pauses") {
             let held = monitor.holds.current
             if let problem = held.problem { return .unknown("They cannot be read. Reason: \(problem).") }
-            if held.time == 0, monitor.celery.resultClient != nil { return .unknown("They have not been read yet.") }
+            if held.time == 0, monitor.celery.store != nil { return .unknown("They have not been read yet.") }
 
             let pauses = monitor.pauseFindings
             guard !pauses.isEmpty else { return .ok("none") }

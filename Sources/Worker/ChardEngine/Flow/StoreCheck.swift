@@ -1,0 +1,49 @@
+/// Rejects at startup the rules that need Redis, if the worker has none or may not use it.
+package struct StoreCheck: Sendable {
+    /// An error names this many tasks.
+    private static let maxNames = 5
+
+    private let celery: Celery
+
+    package init(_ celery: Celery) { self.celery = celery }
+
+    /// Checks that the settings name a Redis, if a rule needs one.
+    package func checkSettings() throws(CeleryError) {
+        guard celery.store == nil, celery.stores == nil, let subject else { return }
+        throw .notRunning("\(subject) need Redis; set result_backend.url in queues.yaml")
+    }
+
+    /// Checks that the broker's user may use a store in the broker. A worker without such rules continues without it.
+    ///
+    /// An outage is no error, and decides nothing.
+    package func checkPermissions() async throws(CeleryError) {
+        let missing = await celery.missingStorePermissions()
+        guard !missing.isEmpty else { return }
+        guard let subject else { return await celery.checkStore() }
+        throw .notRunning(
+            "\(subject) need Redis, but the broker's user may not run \(missing.joined(separator: ", ")); grant the "
+                + "permissions in docs/security/permissions.md, or set result_backend.url in queues.yaml"
+        )
+    }
+
+    /// What needs Redis, as the subject of an error message. Nil if nothing does.
+    private var subject: String? {
+        if celery.configuration.signing?.mode == .strict { return "the replay checks of signing.mode strict" }
+        let names = celery.registry.all.filter(needsStore).map(\.name).sorted()
+        guard !names.isEmpty else { return nil }
+        let others = names.count > Self.maxNames ? " and \(names.count - Self.maxNames) more" : ""
+        return "the rules (concurrency, unique, debounce, throttle, fair, leased or a cluster-wide rate limit) of "
+            + names.prefix(Self.maxNames).joined(separator: ", ") + others
+    }
+
+    private func needsStore(_ task: RegisteredTask) -> Bool {
+        let settings = celery.configuration.catalogue.settings(forTask: task.name)
+        return celery.configuration.allConsumedQueues.contains { queue in
+            let rules = TaskRules(queue: queue, task: task, settings: settings)
+            // A Swift type cannot know its worker's servers, so its own `leased` applies only where there is a Redis.
+            let isLeased = rules.isLeased && (rules.isPython || settings?.leased == true)
+            let hasSharedRate = rules.rateLimit != nil && rules.rateLimitScope == .cluster
+            return rules.flow != nil || isLeased || hasSharedRate
+        }
+    }
+}
