@@ -127,7 +127,8 @@ def test_check_rejects_an_app_that_a_worker_rejects(
     redis_proj: PythonApp, rule: dict[str, object], backend: str | None, problem: str
 ) -> None:
     redis_proj.write(f"@app.task(chard={{'concurrency': {rule}}})\ndef export(customer): ...\n")
-    backends = ["--result-backend", backend] if backend else []
+    # A Redis broker would hold the limits. The error comes before any connection.
+    backends = ["--result-backend", backend, "-b", "amqp://localhost"] if backend else []
     for command in "worker", "check":
         done = redis_proj.run(*backends, command)
         assert done.returncode == 1 and problem in done.stderr, (command, done.stdout, done.stderr)

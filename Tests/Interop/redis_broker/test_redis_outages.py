@@ -142,6 +142,26 @@ def test_workers_drain_a_full_server(pair):
     assert {len(pair.runners(label)) for label in backlog} == {1}
 
 
+def test_a_result_reaches_a_new_master_that_attached_after_the_last_write(new_redis, redis_proj):
+    first = new_redis()
+    sentinel = new_redis(f"sentinel monitor main 127.0.0.1 {first.port} 1", is_sentinel=True)
+    redis_proj.backend = f"sentinel://127.0.0.1:{sentinel.port}/0"
+    proj = redis_proj.write(result_backend_transport_options={"master_name": "main"})
+    proj.start("-c", "1")
+    result = proj.send("held")
+    proj.noted("held")
+
+    second = new_redis(f"replicaof 127.0.0.1 {first.port}")
+    eventually(lambda: [one.get("master-link-status") for one in sentinel.client.sentinel_slaves("main")] == ["ok"],
+               what="a replica that the sentinel knows")
+    counts = first.calls("role")
+    eventually(lambda: first.calls("role") >= counts + 4, what="the worker's counts of the replicas")
+    sentinel.client.execute_command("SENTINEL", "FAILOVER", "main")
+    eventually(lambda: second.client.info("replication")["role"] == "master", what="the promotion")
+    proj.open()
+    eventually(lambda: second.client.exists(f"celery-task-meta-{result.id}"), 60, what="the result on the new master")
+
+
 def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, request):
     """First on request, which leaves the old master accepting results. Then because the master is killed."""
     first = new_redis()
@@ -164,8 +184,6 @@ def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, reque
 
     url = f"sentinel://127.0.0.1:{sentinel.port}/0"
     options = {f"{part}_transport_options": {"master_name": "main"} for part in ("broker", "result_backend")}
-    # A worker counts the replicas when it connects and when it stores a result. It cannot miss one that it never saw.
-    eventually(lambda: first.client.incr("marker") and first.client.wait(1, 1000) == 1, what="the replica")
     with two_workers(tmp_path, first, url, url, **options) as site:
         request.node.workers = site.proj.workers
         wait_for_master(first)
