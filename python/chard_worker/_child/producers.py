@@ -65,7 +65,10 @@ class ConnectedRecorder(Recorder):
     """
 
     def maybe_declare(self, entity: Any, *args: Any, **options: Any) -> None:
-        self.producer.maybe_declare(entity, *args, **options)
+        # kombu makes the same test, but copies the entity twice first, which takes a sixth of the time of a send.
+        is_connected = self.producer.channel.connection is not None
+        if not (is_connected and hash(entity) in self.connection.declared_entities):
+            self.producer.maybe_declare(entity, *args, **options)
         super().maybe_declare(entity)
 
     def basic_publish(self, _message: None, exchange: str, routing_key: str, **options: Any) -> None:

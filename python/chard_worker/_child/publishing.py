@@ -147,12 +147,17 @@ def _hand_over(job: Job, message: Recorder, options: dict[str, Any]) -> bool:
     exchanges = [options.get("exchange"), *(other for queue in message.declared for other in _exchanges_of(queue))]
     # Any other exchange may have no subscriber on purpose.
     is_direct = not exchange_name or any(other.type == "direct" for other in _named(exchange_name, exchanges))
-    try:
-        described = _describe(message.declared)
-    except _Undeclarable:
-        # kombu has declared them. The worker would only do so again if they had been deleted.
-        described = _describe(())
+    described = _describe_declared(tuple(message.declared))
     return sends.of(job).add(job, _fields(message, is_direct or bool(options.get("mandatory")), described))
+
+
+@functools.lru_cache(maxsize=256)
+def _describe_declared(entities: tuple[Any, ...]) -> str:
+    """Describes what kombu has declared, so that the worker can declare it again if it has been deleted."""
+    try:
+        return _describe(entities)
+    except _Undeclarable:
+        return _describe(())
 
 
 def _fields(message: Recorder, is_mandatory: bool, described: str) -> dict[str, Any]:
