@@ -181,8 +181,8 @@ let tests: Layers = [
         "CeleryMonitorTests": """
         CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardBroker ChardClient
         ChardCompression ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
-        ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestServers ChardWeb GRDB
-        HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded OrderedCollections
+        ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestRandom ChardTestServers
+        ChardWeb GRDB HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded OrderedCollections
         """,
         "ChardCLITests": "CeleryWorker ChardAdmin ChardCLI ChardConfig ChardSettings ArgumentParser",
         "ChardGatewayTests": """
@@ -274,7 +274,7 @@ let tests: Layers = [
         "ChardClientTests": """
         CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardCompression ChardConfig ChardCrypto ChardDurableProcesses
         ChardEngine ChardHTTP ChardIO ChardMemory ChardRedis ChardSettings ChardState ChardStores ChardTestPrograms
-        ChardTestSettings ProcessEngine Logging OrderedCollections
+        ChardTestRandom ChardTestSettings ProcessEngine Logging OrderedCollections
         """,
         "ChardStateIntegrationTests": "ChardRedis ChardState ChardTestPorts ChardTestPrograms ChardTestWaiting Logging",
         "ChardStateTests": "ChardRedis ChardState ChardTestRandom",
@@ -305,7 +305,7 @@ let tests: Layers = [
         "ChardConsulTests": "ChardConsul ChardHTTP ChardIO ChardRedis",
         "ChardDockerTests": "ChardDocker ChardHTTP ChardIO",
         "ChardHTTPTests": "ChardCompression ChardDocker ChardHTTP ChardIO ChardTestServers",
-        "ChardIOTests": "ChardHTTP ChardIO ChardTestServers",
+        "ChardIOTests": "ChardHTTP ChardIO ChardTestRandom ChardTestServers",
         "ChardMailTests": "ChardMail",
         "ChardNIOTLSTests": "ChardIO ChardNIOTLS ChardTestServers NIOCore NIOEmbedded",
         "ChardPostgresIntegrationTests": """

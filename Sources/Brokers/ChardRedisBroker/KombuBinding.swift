@@ -1,3 +1,5 @@
+import ChardIO
+
 /// A member of kombu's set `_kombu.binding.EXCHANGE`: a routing key, a regular expression for topics, and a queue.
 struct KombuBinding: Hashable {
     let key: String
@@ -30,7 +32,7 @@ struct KombuBinding: Hashable {
 
     /// As `TopicExchange.key_to_pattern` in `kombu/transport/virtual/exchange.py` writes it.
     func member(separator: String) -> String {
-        let words = key.split(separator: ".", omittingEmptySubsequences: false).map(Self.expression(for:))
+        let words = key.split(ascii: ".", omittingEmptySubsequences: false).map(Self.expression(for:))
         let pattern = isTopic ? "^\(words.joined(separator: #"\."#))$" : ""
         return [key, pattern, queue].joined(separator: separator)
     }
@@ -56,7 +58,7 @@ struct KombuBinding: Hashable {
         let dot = UInt8(ascii: ".")
         // The positions in the text that the pattern so far can end at.
         var ends = [0]
-        for (index, word) in key.split(separator: ".", omittingEmptySubsequences: false).enumerated() {
+        for (index, word) in key.split(ascii: ".", omittingEmptySubsequences: false).enumerated() {
             if index > 0 { ends = ends.filter { $0 < text.count && text[$0] == dot }.map { $0 + 1 } }
             guard let first = ends.first else { return false }
             ends =

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The names of keys and channels. kombu's are from `kombu/transport/redis.py`.
 struct RedisKeys: Sendable {
     let settings: RedisBrokerSettings
@@ -67,13 +69,9 @@ struct RedisKeys: Sendable {
 
     /// The pattern of the channels for a binding key. Only `*` and `#` in the key are wildcards.
     func pattern(of exchange: String, key: String) -> String {
-        let start = Self.escaped(fanout + exchange)
+        let start = Escape.redisPattern(fanout + exchange)
         guard !key.isEmpty, settings.fanoutPatterns else { return start }
-        return "\(start)/\(Self.escaped(key, #"\?[]"#).replacing("#", with: "*"))"
-    }
-
-    /// The text as a part of a pattern for `SCAN` or `PSUBSCRIBE`.
-    static func escaped(_ text: String, _ special: String = #"\*?[]"#) -> String {
-        text.unicodeScalars.map { special.unicodeScalars.contains($0) ? "\\\($0)" : String($0) }.joined()
+        let words = Escape.backslashed(key, special: #"\?[]"#).replacingBytes(of: "#", with: "*")
+        return "\(start)/\(words)"
     }
 }

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// A count that all processes share: the key is `metrics:{service}:{metric_name}`.
 package struct MetricName: Sendable, Hashable, CustomStringConvertible {
     package let service: String
@@ -10,7 +12,7 @@ package struct MetricName: Sendable, Hashable, CustomStringConvertible {
         if service.isEmpty || metric.isEmpty {
             throw .badName(.metric, name: description, reason: "service and metric must not be empty")
         }
-        if service.contains(":") {
+        if service.contains(ascii: ":") {
             throw .badName(.metric, name: description, reason: "the service name contains a colon")
         }
         _ = try StateKind.metric.key(description)

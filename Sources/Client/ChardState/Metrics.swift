@@ -1,3 +1,4 @@
+import ChardIO
 import ChardRedis
 import Logging
 import Synchronization
@@ -40,7 +41,7 @@ package final class Metrics: MetricStorage {
 
     /// - Parameter node: The name of the process among others; what JSON or the hash would trip over becomes `_`.
     init(node: String, client: RedisClient, options: StateOptions, logger: Logger) {
-        let name = String(node.map { "#\"\\".contains($0) || $0.isNewline || $0.asciiValue ?? 32 < 32 ? "_" : $0 })
+        let name = node.replacingScalars { $0 < " " || "#\"\\".unicodeScalars.contains($0) ? "_" : nil }
         self.node = "\(name)#\(options.newWriter())"
         announcement = #"{"change": "counted", "node": "\#(name)", \#(options.origin)}"#
         self.client = client

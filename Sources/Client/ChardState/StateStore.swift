@@ -1,3 +1,4 @@
+import ChardIO
 import ChardRedis
 import Logging
 import Synchronization
@@ -106,7 +107,7 @@ package final class StateStore: StateStorage {
 
     private func subscribe(_ prefix: String, _ channel: String, isPattern: Bool) async throws(RedisError) -> RedisSubscription {
         guard isPattern else { return try await listener().subscribe(prefix + channel, buffering: .max) }
-        let literal = prefix.map { #"\*?[]"#.contains($0) ? #"\"# + String($0) : String($0) }.joined()
+        let literal = Escape.redisPattern(prefix)
         var pattern = literal + channel
         // An ACL permits only the very patterns that it lists, such as `PREFIXsession:*` or `PREFIX*`.
         if !prefix.isEmpty, try await !client.permits("PSUBSCRIBE", pattern, timeout: options.timeout) {

@@ -91,7 +91,8 @@ struct SafeRepr {
     private static func quoted(_ string: String, _ length: Int) -> String {
         let text = truncated(string, length)
         // To look for nothing costs as much as all the rest.
-        return text.utf8.contains(UInt8(ascii: "'")) ? "'" + text.replacing("'", with: "\\'") + "'" : "'" + text + "'"
+        guard text.utf8.contains(UInt8(ascii: "'")) else { return "'" + text + "'" }
+        return "'" + text.unicodeScalars.map { $0 == "'" ? "\\'" : String($0) }.joined() + "'"
     }
 
     /// Text of at least `length` code points is cut there and then at its last space.

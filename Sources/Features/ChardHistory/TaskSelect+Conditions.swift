@@ -80,7 +80,7 @@ extension TaskSelect {
         let index = "tasks_\(column)"
         let patterns = pattern.split { $0 == " " || $0 == "," }.map(String.init)
         let excluded = patterns.filter { "-!".contains($0.prefix(1)) }.map { String($0.dropFirst()) }
-        guard pattern.contains("*") || !excluded.isEmpty else {
+        guard pattern.contains(ascii: "*") || !excluded.isEmpty else {
             return .any(kind, column, of: [pattern], index: index)
         }
         let limit = 5000
@@ -97,8 +97,7 @@ extension TaskSelect {
             let matching = values.filter { StarPattern.matches($0, pattern) }
             return .any(kind, column, of: Array(matching.prefix(1000)), index: index)
         }
-        let glob = pattern.replacing("[", with: "[[]").replacing("?", with: "[?]")
-        return TaskCondition(kind, "\(column) GLOB ?", [glob])
+        return TaskCondition(kind, "\(column) GLOB ?", [Escape.globPattern(pattern)])
     }
 
     private static func search(_ text: String, _ db: Database, few: Int) throws -> TaskCondition {

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardDurableProcesses
+import ChardIO
 import ChardPostgres
 
 extension ProcessEngine {
@@ -19,7 +20,7 @@ extension ProcessEngine {
         limit: Int
     ) async throws -> [ProcessSummary] {
         try await prepare(createsTables: false)
-        let patterns = names.map(Self.likePattern)
+        let patterns = names.map(Escape.likePattern)
         let rows = try await readers.query(
             """
             SELECT \(ProcessSummary.columns) FROM chard.processes
@@ -36,14 +37,5 @@ extension ProcessEngine {
             ]
         )
         return try rows.map(ProcessSummary.init)
-    }
-
-    /// Converts a pattern with `*` to one for SQL's `LIKE`.
-    private static func likePattern(_ pattern: String) -> String {
-        pattern
-            .replacing("\\", with: "\\\\")
-            .replacing("%", with: "\\%")
-            .replacing("_", with: "\\_")
-            .replacing("*", with: "%")
     }
 }

@@ -43,8 +43,8 @@ struct HTTPHead: Sendable {
             self = HTTPHead()
             status = parts.count > 1 ? Int(parts[1]) ?? 0 : 0
             reason = parts.count > 2 ? String(parts[2]) : Self.reasons[status] ?? ""
-        } else if let colon = text.firstIndex(of: ":") {
-            let value = text[text.index(after: colon)...]
+        } else if let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")) {
+            let value = Substring(text.utf8[colon...].dropFirst())
             headers.append((text[..<colon].lowercased(), value.trimmingCharacters(in: .whitespaces)))
         }
         return false

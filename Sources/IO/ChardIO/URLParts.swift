@@ -15,15 +15,17 @@ package struct URLParts {
     package init(_ text: String) throws(ConnectionURLError) {
         func wrong(_ reason: String) -> ConnectionURLError { ConnectionURLError(url: text, reason: reason) }
 
-        guard let mark = text.firstRange(of: "://"), mark.lowerBound > text.startIndex else {
+        // No delimiter can be part of a larger `Character` once all of the text is ASCII.
+        let ascii = text.replacingScalars { $0.isASCII ? nil : Self.encode(String($0)) }
+        guard let mark = ascii.firstRange(of: "://"), mark.lowerBound > ascii.startIndex else {
             throw wrong("not a URL; use scheme://user:password@host:port/path")
         }
-        scheme = text[..<mark.lowerBound].lowercased()
-        let beforeFragment = text[mark.upperBound...].prefix { $0 != "#" }
+        scheme = ascii[..<mark.lowerBound].lowercased()
+        let beforeFragment = ascii[mark.upperBound...].prefix { $0 != "#" }
         let beforeQuery = beforeFragment.prefix { $0 != "?" }
         let authority = beforeQuery.prefix { $0 != "/" }
 
-        if let early = Self.earlyEnd(of: authority, in: text) { throw wrong(early) }
+        if let early = Self.earlyEnd(of: authority, in: ascii) { throw wrong(early) }
         path = try Self.decode(beforeQuery[authority.endIndex...].dropFirst(), of: text)
         query = try Self.queryItems(beforeFragment[beforeQuery.endIndex...].dropFirst(), of: text)
 
@@ -44,30 +46,38 @@ package struct URLParts {
         do throws(ConnectionURLError) {
             (host, port) = try Self.hostAndPort(hostAndPort, of: text)
         } catch {
-            throw Self.earlyEnd(of: authority, in: text, isCertain: true).map(wrong) ?? error
+            throw Self.earlyEnd(of: authority, in: ascii, isCertain: true).map(wrong) ?? error
         }
         if user?.isEmpty == true { user = nil }
         if password?.isEmpty == true { password = nil }
     }
 
     /// The URL as text with a password replaced by `**`, whether or not the URL can be read.
-    static func masked(_ text: String) -> String {
+    static func masked(_ url: String) -> String {
+        func string(_ bytes: ArraySlice<UInt8>) -> String { String(decoding: bytes, as: UTF8.self) }
+        func start(of bytes: ArraySlice<UInt8>, before delimiters: String) -> ArraySlice<UInt8> {
+            bytes.prefix { !delimiters.utf8.contains($0) }
+        }
+
+        var text = ArraySlice(url.utf8)
         // A parameter, or libpq's `host=… password=…`, which is not a URL.
-        let text = text.firstRange(of: "password=").map { String(text[..<$0.upperBound]) + "**" } ?? text
-        guard let mark = text.firstRange(of: "://") else {
-            return text.contains("@") ? "**" : text
+        if let name = text.firstRange(of: Array("password=".utf8)) {
+            text = text[..<name.upperBound] + Array("**".utf8)
+        }
+        guard let mark = text.firstRange(of: Array("://".utf8)) else {
+            return text.contains(UInt8(ascii: "@")) ? "**" : string(text)
         }
         let rest = text[mark.upperBound...]
-        guard let at = rest.lastIndex(of: "@") else {
+        guard let at = rest.lastIndex(of: UInt8(ascii: "@")) else {
             // Something other than a port after the colon may be the password of a URL that was cut short.
-            let host = rest.prefix { !":/?#[".contains($0) }
-            let port = rest[host.endIndex...].dropFirst().prefix { !"/?#,; ".contains($0) }
-            let isSecret = rest[host.endIndex...].first == ":" && !port.allSatisfy(\.isNumber)
-            return isSecret ? text[..<host.endIndex] + ":**" : String(text.prefix { $0 != "?" })
+            let host = start(of: rest, before: ":/?#[")
+            let port = start(of: rest[host.endIndex...].dropFirst(), before: "/?#,; ")
+            let isSecret = rest[host.endIndex...].first == UInt8(ascii: ":") && !string(port).allSatisfy(\.isNumber)
+            return isSecret ? string(text[..<host.endIndex]) + ":**" : string(start(of: text, before: "?"))
         }
-        let user = rest[..<at].prefix { $0 != ":" }
+        let user = start(of: rest[..<at], before: ":")
         let secret = user.endIndex < at ? ":**" : ""
-        return text[..<mark.upperBound] + user + secret + rest[at...].prefix { $0 != "?" }
+        return string(text[..<user.endIndex]) + secret + string(start(of: rest[at...], before: "?"))
     }
 
     /// How to write the `/`, `?` or `#` with which a user name or password seems to end before its `@`; nil when none does.
@@ -161,19 +171,13 @@ package struct URLParts {
 
     /// Percent-encodes everything but unreserved characters and those in `keeping` (RFC 3986 §2.3).
     package static func encode(_ text: String, keeping: String = "") -> String {
-        var out = ""
-        for byte in text.utf8 {
-            let character = Character(Unicode.Scalar(byte))
-            if byte < 0x80,
-                character.isLetter || character.isNumber || "-._~".contains(character) || keeping.contains(character)
-            {
-                out.append(character)
-            } else {
-                out += byte < 16 ? "%0" : "%"
-                out += String(byte, radix: 16, uppercase: true)
+        text.replacingScalars { scalar in
+            switch scalar {
+            case "a"..."z", "A"..."Z", "0"..."9", "-", ".", "_", "~": return nil
+            case _ where keeping.unicodeScalars.contains(scalar): return nil
+            default: return scalar.utf8.map { ($0 < 16 ? "%0" : "%") + String($0, radix: 16, uppercase: true) }.joined()
             }
         }
-        return out
     }
 
     package static func bracketed(_ host: String) -> String { host.contains(":") ? "[\(host)]" : host }

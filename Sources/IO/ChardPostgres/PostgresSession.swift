@@ -1,3 +1,5 @@
+import ChardIO
+
 /// What Chard learns about a connection after the login, and how the pool's settings are applied to it.
 ///
 /// Behind a pooler such as PgBouncer, each transaction may run in another server process, which other clients use too.
@@ -53,7 +55,7 @@ struct PostgresSession {
     }
 
     private static func arrayLiteral(_ strings: [String]) -> String {
-        let literals = strings.map { "E'\($0.replacing("\\", with: "\\\\").replacing("'", with: "''"))'" }
+        let literals = strings.map(Escape.postgresLiteral)
         return "ARRAY[\(literals.joined(separator: ", "))]::text[]"
     }
 }

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// What a connection says first: login, database, name, scripts. All in one write; the answers come in order.
 struct RedisGreeting {
     enum Step: Sendable, Hashable {
@@ -74,6 +76,6 @@ struct RedisGreeting {
     /// A server that does not know AUTH repeats its arguments in the error.
     private func masked(_ error: RedisServerError) -> String {
         guard let password, !password.isEmpty else { return error.description }
-        return error.description.replacing(password, with: "**")
+        return error.description.replacingBytes(of: password, with: "**")
     }
 }

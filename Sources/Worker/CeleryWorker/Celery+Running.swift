@@ -99,10 +99,10 @@ extension ParsableCommand {
     /// Masks the passwords of the URLs among the arguments, because usage errors repeat arguments.
     static func masking(_ arguments: [String], in text: String) -> String {
         arguments.sorted { $0.count > $1.count }.reduce(text) { text, argument in
-            guard let mark = argument.firstRange(of: "://") else { return text }
-            let url = String(argument[mark.lowerBound...])
-            guard url.contains("@") || url.contains("password=") else { return text }
-            return text.replacing(url, with: ConnectionURLError(url: url, reason: "").url)
+            guard let mark = argument.utf8.firstRange(of: "://".utf8) else { return text }
+            let url = String(decoding: argument.utf8[mark.lowerBound...], as: UTF8.self)
+            guard url.contains(ascii: "@") || url.utf8.contains("password=".utf8) else { return text }
+            return text.replacingBytes(of: url, with: ConnectionURLError(url: url, reason: "").url)
         }
     }
 }

@@ -27,6 +27,17 @@ import Testing
         #expect(roles(["roles": .array([.string("ann"), .string("Leads")]), "sub": .string("ann")]).isEmpty)
     }
 
+    @Test func theKelvinSignIsNoLetterK() {
+        var approvers = Approvers()
+        approvers.roles = ["manager": .init(people: ["kate@example.org"], groups: ["Keepers"])]
+        let claims = Claims([
+            "email": .string("\u{212A}ate@example.org"),
+            "email_verified": .bool(true),
+            "roles": .array([.string("\u{212A}eepers")]),
+        ])
+        #expect(approvers.roles(claims, groups: "roles").isEmpty)
+    }
+
     @Test func whoIsNotNamedHearsWhoIs() {
         #expect(approvers.denial(of: identity(.viewer, ["manager"]), for: "manager") == nil)
         let text = approvers.denial(of: identity(.operator_, ["legal"]), for: "manager")

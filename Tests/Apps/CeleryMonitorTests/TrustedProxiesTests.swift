@@ -31,6 +31,11 @@ import Testing
         #expect(!proxies.hasHosts)
     }
 
+    @Test func aClientCannotHideTheCommaThatItsProxyAdds() throws {
+        let client = try proxies("[10.0.1.9]").client(peer: "10.0.1.9", forwardedFor: "x\u{D4E}, 192.0.2.1")
+        #expect(client == "192.0.2.1")
+    }
+
     @Test func hostsAreBelievedWhereTheyWereFoundLast() throws {
         let proxies = try proxies("tasks.haproxy")
         #expect(proxies.hasHosts && !proxies.contains("10.0.1.9"))

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import Foundation
 import Logging
 import Synchronization
@@ -134,7 +135,7 @@ final class TrainingCheckpoints: Sendable {
     }
 
     private func path(_ name: String) throws -> String {
-        guard let shared, !name.contains("/"), !name.hasPrefix(".") else {
+        guard let shared, !name.contains(ascii: "/"), !name.hasBytePrefix(".") else {
             throw CheckpointError.unreadable("\(name) is not a file in checkpoint_dir")
         }
         return "\(shared)/\(name)"

@@ -163,8 +163,8 @@ struct OIDCSettings: Sendable {
         roles = RoleRule(reading: reader)
         clientSecret = reader.text(keys.clientSecret)?.text
         scopes = reader.values(keys.scopes)?.map(\.text) ?? ["openid", "email", "profile"]
-        emails = Set(reader.values(keys.emails)?.map { $0.text.lowercased() } ?? [])
-        domains = Set(reader.values(keys.domains)?.map { $0.text.lowercased() } ?? [])
+        emails = Set(reader.values(keys.emails)?.map { $0.text.asciiLowercased() } ?? [])
+        domains = Set(reader.values(keys.domains)?.map { $0.text.asciiLowercased() } ?? [])
         groups = Set(reader.values(keys.groups)?.map(\.text) ?? [])
         trustsUnverified = reader.flag(keys.trustsUnverified) ?? false
         let (issuer, clientID) = (reader.text(keys.issuer)?.text, reader.text(keys.clientID)?.text)

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardWeb
 
 /// Who may decide the approvals of each role (`monitor.access.approvers` in queues.yaml).
@@ -31,19 +32,21 @@ struct Approvers: Sendable, Hashable {
     /// The roles of a configured user or token.
     func roles(of name: String) -> Set<String> {
         let name = Self.normalized(name)
-        return Set(roles.filter { $0.value.people.contains(name) }.keys)
+        return Set(roles.filter { $0.value.people.containsExactly(name) }.keys)
     }
 
     /// Email addresses are case-insensitive, but names are not.
-    private static func normalized(_ name: String) -> String { name.contains("@") ? name.lowercased() : name }
+    private static func normalized(_ name: String) -> String {
+        name.contains(ascii: "@") ? name.asciiLowercased() : name
+    }
 
     /// The roles of a token's subject. An email address counts only if the issuer has verified it.
     func roles(_ claims: Claims, groups claim: String, trustsUnverified: Bool = false) -> Set<String> {
         let email = claims.email(trustsUnverified: trustsUnverified)
         let groups = claims.roles(claim)
         let granted = roles.filter { _, members in
-            let isNamed = email.map(members.people.contains) ?? false
-            return isNamed || !members.groups.isDisjoint(with: groups)
+            let isNamed = email.map(members.people.containsExactly) ?? false
+            return isNamed || groups.contains(where: members.groups.containsExactly)
         }
         return Set(granted.keys)
     }

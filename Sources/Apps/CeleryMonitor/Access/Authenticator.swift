@@ -66,10 +66,10 @@ struct Authenticator: Sendable {
 
     private func basic(_ encoded: String) async -> Result {
         guard let data = Data(base64Encoded: encoded), let text = String(data: data, encoding: .utf8),
-            let colon = text.firstIndex(of: ":")
+            let colon = text.unicodeScalars.firstIndex(of: ":")
         else { return .refused("", "malformed credentials") }
-        let name = String(text[..<colon])
-        switch await passwords.check(name, String(text[text.index(after: colon)...])) {
+        let name = String(text.unicodeScalars[..<colon])
+        switch await passwords.check(name, String(text.unicodeScalars[colon...].dropFirst())) {
         case .right(let user):
             return .known(identity(user.name, user.role, .basic), session: nil, until: nil)
         case .wrong: return .refused(name, "wrong name or password")

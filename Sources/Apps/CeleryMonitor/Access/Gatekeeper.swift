@@ -110,7 +110,7 @@ struct Gatekeeper: RouterMiddleware {
         let isPerson = request.headers[.accept]?.contains("text/html") ?? false
         if isPerson, context.refusal == nil, request.method == .get, access.hasLogin {
             let here = OwnPath.safe(request.uri.string, prefix: monitor.settings.urlPrefix)
-            let next = here.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
+            let next = URLParts.encode(here)
             let path = "\(sessions.prefix)/login?next=\(next)"
             return Response(status: .seeOther, headers: [.location: path, .cacheControl: "no-store"])
         }

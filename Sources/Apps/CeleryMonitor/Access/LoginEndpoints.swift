@@ -63,7 +63,7 @@ struct LoginEndpoints: Sendable {
         throws -> Response
     {
         let next = self.next(next ?? FormFields.decode(request.uri.query ?? "").last { $0.key == "next" }?.value)
-        let query = next.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
+        let query = URLParts.encode(next)
         let model = Model(
             problem: problem,
             name: name,

@@ -111,12 +111,13 @@ actor OpenIDConnect {
     /// Addresses, domains and groups are compared whole and exactly.
     private func admitted(_ claims: Claims) throws -> Identity {
         let email = claims.email(trustsUnverified: settings.trustsUnverified)
-        let parts = email?.split(separator: "@", omittingEmptySubsequences: false) ?? []
+        let parts = email?.split(ascii: "@", omittingEmptySubsequences: false) ?? []
         let domain = parts.count == 2 ? String(parts[1]) : nil
         let name = settings.roles.name(claims)
         let isAdmitted =
-            email.map(settings.emails.contains) ?? false || domain.map(settings.domains.contains) ?? false
-            || !settings.groups.isDisjoint(with: claims.roles(settings.roles.claim))
+            email.map(settings.emails.containsExactly) ?? false
+            || domain.map(settings.domains.containsExactly) ?? false
+            || claims.roles(settings.roles.claim).contains(where: settings.groups.containsExactly)
         guard isAdmitted, let role = settings.roles.role(claims, also: email) else {
             throw TokenProblem(
                 "\(name) is not allowed to log in; ask an operator to grant a role in monitor.access.oidc"

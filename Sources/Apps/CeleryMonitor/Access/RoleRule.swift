@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardWeb
 
 /// Who is what by the claims of a token: values are compared exactly, never as patterns, for a pattern that matches more
@@ -27,8 +28,8 @@ struct RoleRule: Sendable, Hashable {
     /// - Parameter also: What counts beside the claim: an e-mail address.
     func role(_ claims: Claims, also: String? = nil) -> Role? {
         let values = claims.roles(claim).union(also.map { [$0] } ?? [])
-        if !operators.isDisjoint(with: values) { return .operator_ }
-        return viewers.contains("*") || !viewers.isDisjoint(with: values) ? .viewer : nil
+        if values.contains(where: operators.containsExactly) { return .operator_ }
+        return viewers.contains("*") || values.contains(where: viewers.containsExactly) ? .viewer : nil
     }
 
     func name(_ claims: Claims) -> String {

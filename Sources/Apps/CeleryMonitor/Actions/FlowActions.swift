@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardMonitorModel
 import Foundation
 
@@ -33,7 +34,8 @@ struct PauseTasks: Action {
 
     private let pause: Pause
     private let note: PauseDetails
-    var subject: String { pause.subject }
+    /// It gets the argument values only once they are redacted.
+    private(set) var subject: String
     var details: String { note.text }
 
     init(_ form: ActionForm) throws(PageError) {
@@ -50,15 +52,18 @@ struct PauseTasks: Action {
             reason: note.reason,
             until: note.until
         )
+        subject = task ?? ""
     }
+
+    mutating func prepare(_ monitor: Monitor) async throws { subject = pause.redacted(monitor.redaction).subject }
 
     /// Parses the field `where`, which has one `name=value` per line.
     private static func argumentConditions(in form: ActionForm) throws(PageError) -> [String: String] {
         var arguments: [String: String] = [:]
         for text in form.values("where").flatMap({ $0.split(whereSeparator: \.isNewline) }) {
-            let parts = text.split(separator: "=", maxSplits: 1).map { $0.trimmingCharacters(in: .whitespaces) }
+            let parts = text.split(ascii: "=", maxSplits: 1).map { $0.trimmingCharacters(in: .whitespaces) }
             guard parts.count == 2, !parts[0].isEmpty else {
-                throw .badRequest("\"\(text)\" is not a valid argument; use name=value, such as customer_id=42")
+                throw .badRequest("each argument must have the form name=value, such as customer_id=42")
             }
             arguments[parts[0]] = parts[1]
         }

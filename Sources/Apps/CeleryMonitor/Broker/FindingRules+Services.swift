@@ -1,5 +1,6 @@
 import ChardAlerts
 import ChardConsul
+import ChardIO
 import ChardMonitorModel
 
 /// Where Consul is not as it should be, or says something else than the workers' events.
@@ -53,7 +54,7 @@ extension FindingRules {
         let workers = picture.workers
         return situation.workers.filter(\.isAlive).compactMap { worker in
             guard let instance = workers[worker.name], instance.health >= .critical else { return nil }
-            let output = instance.decisive?.output.split(separator: "\n").first.map { Format.short("\($0)", 200) }
+            let output = instance.decisive?.output.splitLines().first.map { Format.short("\($0)", 200) }
             return Finding(
                 severity: .warning,
                 text: "\(worker.name) is running, but its Consul health check is \(instance.health).",

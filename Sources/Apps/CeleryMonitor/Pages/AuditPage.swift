@@ -1,4 +1,5 @@
 import ChardHistory
+import ChardIO
 import ChardMonitorModel
 import Foundation
 
@@ -87,7 +88,7 @@ struct AuditPage: Page {
         ]
         return "?"
             + fields.compactMap { key, value in
-                value?.addingPercentEncoding(withAllowedCharacters: .alphanumerics).map { "\(key)=\($0)" }
+                value.map { "\(key)=\(URLParts.encode($0))" }
             }.joined(separator: "&")
     }
 }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardDurableProcesses
+import ChardIO
 import ChardMonitorModel
 import ProcessEngine
 
@@ -130,7 +131,7 @@ struct ProcessVersionsPage: Page {
         else {
             throw PageError.notFound("\(Format.short(name, 60)) \(Format.short(version, 40)) is not published.")
         }
-        return published.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+        return published.yaml.splitLines(omittingEmptySubsequences: false).map(String.init)
     }
 
     private static func lines(old: [String]?, new: [String]?) -> [Line] {

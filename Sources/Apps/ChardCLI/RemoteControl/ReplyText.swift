@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import OrderedCollections
 
 /// Answers of workers as `celery inspect` and `celery control` print them (`celery/bin/base.py`, `CLIContext.pretty`).
@@ -27,7 +28,7 @@ enum ReplyText {
     }
 
     private static func indented(_ text: String) -> String {
-        text.split(separator: "\n", omittingEmptySubsequences: false).map { "    \($0)" }.joined(separator: "\n")
+        text.splitLines(omittingEmptySubsequences: false).map { "    \($0)" }.joined(separator: "\n")
     }
 
     /// Python's `json.dumps(value, sort_keys=True, indent=4)`.

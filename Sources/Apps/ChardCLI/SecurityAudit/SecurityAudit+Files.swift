@@ -48,7 +48,7 @@ extension SecurityAudit {
         let text = (try? String(contentsOfFile: path, encoding: .utf8)) ?? ""
         let keys = [configuration.consul.token].compactMap(\.self) + apiKeys
         let urlWithPassword = #/:\/\/[^\/\s:@]*:(?!guest@)[^\/\s@]+@/#
-        return text.split(separator: "\n").contains { line in
+        return text.splitLines().contains { line in
             let setting = line.prefix { $0 != "#" }
             return setting.contains(urlWithPassword) || keys.contains { setting.contains($0) }
         }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import Foundation
 
 extension Endpoint {
@@ -36,8 +37,8 @@ extension Endpoint {
         guard !query.isEmpty else { return [:] }
         let declared = parameters.filter { $0.location == .query }.map(\.name)
         var items: [String: String] = [:]
-        for item in query.replacing("+", with: " ").split(separator: "&") {
-            let parts = item.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        for item in query.replacingBytes(of: "+", with: " ").split(ascii: "&") {
+            let parts = item.split(ascii: "=", maxSplits: 1, omittingEmptySubsequences: false)
             let name = try Self.decoded(parts[0])
             guard declared.contains(name) else {
                 let hint = Suggestion.text(for: name, among: declared)

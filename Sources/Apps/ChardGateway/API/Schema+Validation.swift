@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 
 extension Schema {
     /// Where and why a value does not match a schema.
@@ -9,7 +10,7 @@ extension Schema {
         var path: [String] = []
 
         /// The path as a JSON pointer (RFC 6901).
-        var pointer: String { path.map { "/" + $0.replacing("~", with: "~0").replacing("/", with: "~1") }.joined() }
+        var pointer: String { path.map { "/" + Escape.jsonPointer($0) }.joined() }
 
         fileprivate func inside(_ step: String) -> Self { Self(reason: reason, path: [step] + path) }
     }

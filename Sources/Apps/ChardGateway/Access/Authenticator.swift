@@ -126,7 +126,8 @@ final class Authenticator: Sendable {
         }
 
         guard let subject = claims.name(jwt.subjectClaim) else { throw invalid("it has no \(jwt.subjectClaim) claim") }
-        guard let client = settings.subjects[subject] else {
+        // A dictionary also finds a canonically equivalent string, which is another subject.
+        guard let client = settings.subjects[subject], Set(settings.subjects.keys).containsExactly(subject) else {
             throw invalid("no client lists \"\(subject.prefix(200))\" in its subjects")
         }
         return Verdict(client: client, validUntil: min(expiry, now + Self.jwtCacheSeconds))

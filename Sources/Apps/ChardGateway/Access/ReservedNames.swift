@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 
 /// Task, queue and header names through which a client could get around its permissions.
 enum ReservedNames {
@@ -15,7 +16,7 @@ enum ReservedNames {
     /// Dead-letter, delay, control and event queues hold no ordinary tasks, so no wildcard matches them.
     static func needsExactName(queue: String) -> Bool {
         ["chard.", "amq.", "celeryev.", "celery_delayed_"].contains { queue.utf8.starts(with: $0.utf8) }
-            || queue.hasSuffix(".dead") || queue.hasSuffix(".pidbox")
+            || queue.hasByteSuffix(".dead") || queue.hasByteSuffix(".pidbox")
     }
 
     /// Whether a queue's name is already a key on a Redis broker. A list under such a name would break workers or
@@ -25,13 +26,13 @@ enum ReservedNames {
         let prioritySuffixes = redis.prioritySteps.filter { $0 > 0 }.map { redis.separator + String($0) }
         return [redis.unackedKey, redis.unackedIndexKey, "unacked_mutex"].contains(queue)
             || prefixes.contains { queue.utf8.starts(with: $0.utf8) }
-            || prioritySuffixes.contains { queue.utf8.reversed().starts(with: $0.utf8.reversed()) }
+            || prioritySuffixes.contains { queue.hasByteSuffix($0) }
     }
 
     /// Whether Celery, Chard or RabbitMQ acts on a header of this name.
     static func isReserved(header: String) -> Bool {
         let name = header.lowercased()
-        return headers.contains(name) || headerPrefixes.contains { name.hasPrefix($0) }
+        return headers.contains(name) || headerPrefixes.contains { name.hasBytePrefix($0) }
     }
 
     /// Celery copies every header into the task's request, so the request's own attributes are here too. `cc` and `bcc`

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 
 /// A task that counts against its client's `max_in_flight`. Times are milliseconds since 1970.
 struct InFlightTask: Sendable, Hashable {
@@ -18,7 +19,7 @@ struct InFlightTask: Sendable, Hashable {
 
     /// Reads `DUE ENVIRONMENT QUEUE`. A damaged entry counts as long overdue, so that it is released.
     init(id: String, entry: String) {
-        let fields = entry.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
+        let fields = entry.split(ascii: " ", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
         self.id = id
         if fields.count == 3 {
             due = Int(fields[0]) ?? 0

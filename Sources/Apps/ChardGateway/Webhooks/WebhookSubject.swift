@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The task or durable process whose end a webhook reports.
 struct WebhookSubject: Sendable, Hashable, CustomStringConvertible {
     enum Kind: String, Sendable {
@@ -15,7 +17,7 @@ struct WebhookSubject: Sendable, Hashable, CustomStringConvertible {
 
     /// Parses the form of `member`.
     init?(member: String) {
-        let parts = member.split(separator: ":", maxSplits: 1)
+        let parts = member.split(ascii: ":", maxSplits: 1)
         guard parts.count == 2, let kind = Kind(rawValue: String(parts[0])) else { return nil }
         self.init(kind, String(parts[1]))
     }

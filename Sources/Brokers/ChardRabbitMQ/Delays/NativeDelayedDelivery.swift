@@ -1,4 +1,5 @@
 import ChardAMQP
+import ChardIO
 import Logging
 import Synchronization
 
@@ -91,7 +92,7 @@ package final class NativeDelayedDelivery: Sendable {
 
     /// The routing key that follows the digits of a delay; nil for another key.
     static func target(ofKey key: String) -> String? {
-        let words = key.split(separator: ".", maxSplits: highestLevel + 1, omittingEmptySubsequences: false)
+        let words = key.split(ascii: ".", maxSplits: highestLevel + 1, omittingEmptySubsequences: false)
         let isDelayed = words.count == highestLevel + 2 && words.dropLast().allSatisfy { $0 == "0" || $0 == "1" }
         return isDelayed ? words.last.map(String.init) : nil
     }

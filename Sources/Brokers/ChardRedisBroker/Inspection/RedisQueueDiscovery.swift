@@ -1,3 +1,4 @@
+import ChardIO
 import ChardRedis
 
 /// Finds the queues that Celery has bound. Redis has no list of exchanges, so this scans the keys, one step per call.
@@ -13,7 +14,7 @@ struct RedisQueueDiscovery: Sendable {
         let keys = link.broker.keys
         let configuration = link.broker.configuration
         let start = keys.bindings(of: "")
-        let pattern = RedisKeys.escaped(start)
+        let pattern = Escape.redisPattern(start)
         // Without the permission to scan, the other sources of names remain.
         let step = try link.replies(to: [
             RedisCommand("SCAN", cursor, "MATCH", pattern + "*", "COUNT", Self.keysPerStep)

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The line of a task with a throttle, fairness or a named concurrency limit.
 ///
 /// It has the keys of all the task's rules. So a message waits in one line only, and its call acquires all that it needs.
@@ -48,8 +50,8 @@ package struct KeyedLine: Sendable, Hashable {
 
     /// The values of a key from `FlowArguments.sharedKey`.
     package static func values(of key: String) -> String {
-        let values = key.split(separator: ",").map { argument in
-            argument.drop { $0 != "=" }.dropFirst()
+        let values = key.split(ascii: ",").map { argument in
+            Substring(argument.utf8.drop { $0 != UInt8(ascii: "=") }.dropFirst())
         }
         return values.joined(separator: ",")
     }

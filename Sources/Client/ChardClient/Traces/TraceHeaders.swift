@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import Tracing
 
 /// The headers by which a trace goes from one process to the next: `traceparent` and `tracestate`, or those of the
@@ -30,7 +31,7 @@ package struct TraceHeaders: Sendable {
     // MARK: As one text, for a child process
 
     package init(lines: String) {
-        let lines = lines.split(separator: "\n").map(String.init)
+        let lines = lines.split(ascii: "\n").map(String.init)
         entries = stride(from: 0, to: lines.count - 1, by: 2).map { (lines[$0], lines[$0 + 1]) }
     }
 

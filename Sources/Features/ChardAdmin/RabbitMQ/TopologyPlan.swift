@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardHTTP
+import ChardIO
 import ChardRabbitMQ
 import ChardRabbitMQManagement
 import ChardRedisBroker
@@ -120,13 +121,13 @@ package struct TopologyPlan: Sendable, Hashable {
         // RabbitMQ applies the timeout of the queue that has delivered a message.
         let timeout = queue.arguments["x-consumer-timeout"].map(JSONValue.init) ?? definition["consumer-timeout"]
         if let timeout, version?.hasConsumerTimeoutPolicy ?? false {
-            let turnQueues = queue.partition.map { #"^chard\.turn\.\#(Self.escaped($0.exchange))\.[0-9]+$"# }
+            let turnQueues = queue.partition.map { #"^chard\.turn\.\#(Escape.regularExpression($0.exchange))\.[0-9]+$"# }
             let pattern = turnQueues ?? Self.holdingPattern(of: queue.name)
             let name = queue.partition?.exchange ?? queue.name
             policies.append(Self.policy(for: name + ".waiting", ["consumer-timeout": timeout], pattern: pattern))
         }
         if !definition.isEmpty {
-            let partitions = queue.partition.map { "^\(Self.escaped($0.exchange))\\.[0-9]+$" }
+            let partitions = queue.partition.map { "^\(Escape.regularExpression($0.exchange))\\.[0-9]+$" }
             policies.append(Self.policy(for: queue.exchange, definition, pattern: partitions))
         }
         if queue.deadLetter, !mirroring.isEmpty { policies.append(Self.policy(for: queue.deadLetterQueue, mirroring)) }
@@ -178,7 +179,7 @@ package struct TopologyPlan: Sendable, Hashable {
     ) -> RabbitMQManagement.Policy {
         RabbitMQManagement.Policy(
             name: policyPrefix + queue,
-            pattern: pattern ?? "^\(escaped(queue))$",
+            pattern: pattern ?? "^\(Escape.regularExpression(queue))$",
             priority: -1,
             appliesTo: "queues",
             definition: definition
@@ -187,16 +188,7 @@ package struct TopologyPlan: Sendable, Hashable {
 
     /// Matches the queue's holding queues and its turn queue.
     static func holdingPattern(of queue: String) -> String {
-        #"^chard\.(waiting\.\#(escaped(queue))\.[0-9]+|turn\.\#(escaped(queue)))$"#
-    }
-
-    /// The name as a regular expression that matches nothing else.
-    private static func escaped(_ name: String) -> String {
-        var pattern = ""
-        for character in name {
-            if "\\^$.|?*+()[]{}-".contains(character) { pattern += "\\" }
-            pattern.append(character)
-        }
-        return pattern
+        let name = Escape.regularExpression(queue)
+        return #"^chard\.(waiting\.\#(name)\.[0-9]+|turn\.\#(name))$"#
     }
 }

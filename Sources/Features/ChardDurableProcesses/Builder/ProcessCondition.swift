@@ -28,7 +28,7 @@ public struct ProcessCondition: Sendable {
     private static func text(_ value: CeleryValue) -> String {
         switch value {
         case .string(let text) where text.hasPrefix("{{") && text.hasSuffix("}}"): text
-        case .string(let text): text.contains("'") ? "\"\(text)\"" : "'\(text)'"
+        case .string(let text): text.unicodeScalars.contains("'") ? "\"\(text)\"" : "'\(text)'"
         case .array(let items): "[\(items.map(Self.text).joined(separator: ", "))]"
         case .double(let number): Int(exactly: number).map(String.init) ?? "\(number)"
         default: String(decoding: JSONWriter.bytes(value), as: UTF8.self)

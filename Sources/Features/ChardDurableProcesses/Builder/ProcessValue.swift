@@ -17,7 +17,7 @@ public struct ProcessValue<Value>: Sendable, CustomStringConvertible {
     /// The value of a key.
     public subscript(key: String) -> ProcessValue<CeleryValue> {
         let isPath = (try? TemplatePath(key[...])) != nil
-        let quoted = key.replacing("\\", with: "\\\\").replacing("'", with: "\\'")
+        let quoted = key.unicodeScalars.map { $0 == "\\" || $0 == "'" ? "\\\($0)" : String($0) }.joined()
         return ProcessValue<CeleryValue>(path: isPath ? "\(path).\(key)" : "\(path)['\(quoted)']")
     }
 

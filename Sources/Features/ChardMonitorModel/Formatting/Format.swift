@@ -116,9 +116,7 @@ package enum Format {
     }
 
     /// One path component of an address.
-    package static func path(_ text: String) -> String {
-        text.addingPercentEncoding(withAllowedCharacters: Self.unreserved) ?? ""
-    }
+    package static func path(_ text: String) -> String { URLParts.encode(text) }
 
     /// A query's value.
     package static func query(_ text: String) -> String { path(text) }
@@ -128,9 +126,7 @@ package enum Format {
         fields.map { "\(formValue($0.0))=\(formValue($0.1))" }.joined(separator: "&")
     }
 
-    package static func formValue(_ text: String) -> String {
-        text.addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(unreserved)) ?? ""
-    }
+    package static func formValue(_ text: String) -> String { URLParts.encode(text) }
 
     /// `?a=1&b=2`, or nothing.
     package static func query(_ fields: [(key: String, value: String)]) -> String {
@@ -153,9 +149,6 @@ package struct FormattedTime: Sendable, Hashable {
 }
 
 extension Format {
-    private static let unreserved = CharacterSet(
-        charactersIn: "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~"
-    )
     private static let months = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 
     /// Years 1970 to 9999: others come from broken clocks, and must not trap.

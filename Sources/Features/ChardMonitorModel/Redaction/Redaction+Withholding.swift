@@ -1,3 +1,5 @@
+import ChardIO
+
 /// Withholds the output of a task whose arguments are unknown. Any of its data may be a secret, so only exception types
 /// and stack frames are kept.
 extension Redaction {
@@ -22,7 +24,7 @@ extension Redaction {
         var hasMessage = false
         var kept: [Substring] = []
 
-        for line in traceback.split(separator: "\n") {
+        for line in traceback.splitLines() {
             if Traceback.headings.contains(line) {
                 isInFrames = line.hasSuffix("last):")
                 kept.append(line)

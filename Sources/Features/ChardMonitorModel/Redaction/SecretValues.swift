@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The values of one task's secret arguments, which its output may repeat.
 package struct SecretValues: Sendable {
     /// Shorter values would match ordinary text.
@@ -51,12 +53,12 @@ package struct SecretValues: Sendable {
     }
 
     private mutating func add(printed: String) {
-        let printed = printed.hasSuffix("...") ? String(printed.dropLast(3)) : printed
+        let printed = printed.hasByteSuffix("...") ? String(printed.unicodeScalars.dropLast(3)) : printed
         guard !Self.notSecret.contains(printed) else { return }
         insert(Array(printed.utf8))
 
         // The output may have only the token of `Bearer TOKEN`.
-        for scheme in ["Bearer ", "Basic ", "Token "] where printed.hasPrefix(scheme) {
+        for scheme in ["Bearer ", "Basic ", "Token "] where printed.hasBytePrefix(scheme) {
             insert(Array(printed.utf8.dropFirst(scheme.utf8.count)))
         }
 

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// Shortens Python tracebacks in the middle, because the last frames and the exception matter most.
 package enum Traceback {
     /// Bytes that are redacted before a traceback is shortened, so that no secret is separated from its name.
@@ -28,7 +30,7 @@ package enum Traceback {
 
     /// The type of the exception that was being handled when the last one was raised.
     package static func context(in traceback: String) -> String? {
-        let lines = traceback.split(separator: "\n")
+        let lines = traceback.splitLines()
         guard let end = lines.lastIndex(where: headings.dropFirst().contains) else { return nil }
         let start = lines[..<end].lastIndex(of: headings[0]).map { $0 + 1 } ?? 0
         guard let message = lines[start..<end].first(where: { !$0.hasPrefix(" ") }) else { return nil }

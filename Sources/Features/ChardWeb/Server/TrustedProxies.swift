@@ -43,7 +43,7 @@ package final class TrustedProxies: Sendable {
     /// The address of the client: the peer, or behind a trusted proxy the last address that no trusted proxy has.
     package func client(peer: String, forwardedFor forwarded: String?) -> String {
         guard let forwarded, contains(peer) else { return peer }
-        let chain = forwarded.split(separator: ",").map { $0.trimmingCharacters(in: .whitespaces) }
+        let chain = forwarded.split(ascii: ",").map { $0.trimmingCharacters(in: .whitespaces) }
         let last = chain.last { !contains($0) }
         return last.flatMap { HostName.isAddress($0) ? $0 : nil } ?? peer
     }

@@ -1,3 +1,5 @@
+import ChardIO
+
 /// What a JSON Web Token says. Who made it is checked by `TokenVerifier`, what it says by `problem`.
 package struct Claims: Decodable, Sendable {
     private let values: [String: ClaimValue]
@@ -72,13 +74,13 @@ package struct Claims: Decodable, Sendable {
     /// The e-mail address in small letters; only one that its issuer calls verified, unless others are trusted.
     package func email(trustsUnverified: Bool) -> String? {
         guard flag("email_verified") ?? false || trustsUnverified else { return nil }
-        return text("email")?.lowercased()
+        return text("email")?.asciiLowercased()
     }
 
     /// The texts of a list, or the words of one text (as `scope` has them).
     package func texts(_ path: String, splitting: Bool = true) -> Set<String> {
         switch value(path) {
-        case .string(let text): splitting ? Set(text.split(separator: " ").map(String.init)) : [text]
+        case .string(let text): splitting ? Set(text.split(ascii: " ").map(String.init)) : [text]
         case .array(let items): Set(items.compactMap(\.name))
         case let other: Set([other?.name].compactMap(\.self))
         }

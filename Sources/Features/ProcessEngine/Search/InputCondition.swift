@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 
 /// A condition on the input of a process: `customer_id=42`, `order.lines.0.id=7`.
 package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
@@ -8,7 +9,7 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
 
     /// Parses `path=value`. Returns nil if the path or the `=` is missing.
     package init?(_ text: String) {
-        let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        let parts = text.split(ascii: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else { return nil }
         path = String(parts[0])
         value = String(parts[1])

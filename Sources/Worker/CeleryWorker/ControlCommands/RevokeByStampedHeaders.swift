@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardIO
 import Logging
 import OrderedCollections
 
@@ -40,7 +41,7 @@ struct RevokeByStampedHeaders: ControlCommand {
         case .array(let texts):
             var map: CeleryMap = [:]
             for text in texts {
-                let parts = (text.stringValue ?? "").split(separator: "=", omittingEmptySubsequences: false)
+                let parts = (text.stringValue ?? "").split(ascii: "=", omittingEmptySubsequences: false)
                 guard parts.count > 1 else { throw .builtin("IndexError", "list index out of range") }
                 map[String(parts[0])] = .string(String(parts[1]))
             }

@@ -1,4 +1,5 @@
 package import CeleryProtocol
+import ChardIO
 import OrderedCollections
 
 /// Reads arguments from the text that events tell of them: what Celery's `saferepr` (`celery/utils/saferepr.py`) or
@@ -105,7 +106,7 @@ package struct PythonReprReader {
             place += 1
             if scalar == quote {
                 let string = String(result)
-                guard !string.hasSuffix("...") else { throw Refusal(reason: "a string is truncated in the event") }
+                guard !string.hasByteSuffix("...") else { throw Refusal(reason: "a string is truncated in the event") }
                 return string
             }
             if scalar == "\\" {

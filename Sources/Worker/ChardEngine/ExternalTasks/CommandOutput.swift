@@ -169,7 +169,7 @@ final class CommandOutput: Sendable {
         if isProtocol { return Array("null".utf8) }
         if let value = try? JSONParser.parse(plain) { return JSONWriter.bytes(value) }
         var text = String(decoding: plain, as: UTF8.self)
-        if text.hasSuffix("\n") { text.removeLast() }
+        if text.last == "\n" || text.last == "\r\n" { text.removeLast() }
         return JSONWriter.bytes(text.isEmpty ? .null : .string(text))
     }
 

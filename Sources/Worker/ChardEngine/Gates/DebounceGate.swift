@@ -88,7 +88,7 @@ struct DebounceGate: Gate {
         // In format 2, a burst has one round, and its members are named by their task IDs.
         guard let text = value.stringValue else { return Membership(round: 1, name: message.id) }
 
-        let parts = text.split(separator: " ", maxSplits: 1)
+        let parts = text.split(ascii: " ", maxSplits: 1)
         guard parts.count == 2, let round = Int(parts[0]) else { return nil }
         let name = String(parts[1])
         return BurstMember.taskID(of: name) == message.id ? Membership(round: round, name: name) : nil

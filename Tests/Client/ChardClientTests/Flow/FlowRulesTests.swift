@@ -116,6 +116,16 @@ struct PauseTests {
         overrides.pause(of: task, in: queue, at: now) { FlowArguments(args: [], kwargs: kwargs, parameters: []) } != nil
     }
 
+    @Test func theLogHasNoArgumentValues() {
+        let pause = Pause(task: "push", arguments: ["api_key": "Quince41", "to": "ann"], reason: "Quince41 has leaked")
+        #expect(Self.overrides(pause).summary == "paused: tasks push with api_key=***, to=*** (ID \(pause.id))")
+    }
+
+    @Test func aSharedKeyKeepsValuesThatJoinTheirDelimiters() {
+        let values = KeyedLine.values(of: "a=\u{301}1\u{D4E},b=2")
+        #expect(Array(values.utf8) == Array("\u{301}1\u{D4E},2".utf8))
+    }
+
     @Test func aPauseHoldsWhatMeetsAllOfItsConditions() {
         let overrides = Self.overrides(Pause(queue: "q", task: "mail.*", arguments: ["customer": "42"]))
         #expect(Self.isPaused(overrides, "mail.send", ["customer": 42]))

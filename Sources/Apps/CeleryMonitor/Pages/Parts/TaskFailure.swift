@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import ChardMonitorModel
 
 /// The exception and the traceback on a task's page.
@@ -35,7 +36,7 @@ struct TaskFailure: Sendable {
 
     private static func lines(_ traceback: String) -> [CodeLine] {
         var isForeign = false
-        return traceback.split(separator: "\n", omittingEmptySubsequences: false).map { line in
+        return traceback.splitLines(omittingEmptySubsequences: false).map { line in
             if line.hasPrefix("  File \"") {
                 isForeign = ["/site-packages/", "/dist-packages/", "/lib/python"].contains { line.contains($0) }
             } else if !line.hasPrefix("  ") {

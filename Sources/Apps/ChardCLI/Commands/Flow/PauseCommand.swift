@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardIO
 import ChardMonitorModel
 import ChardServices
 
@@ -42,8 +43,8 @@ struct PauseCommand: AsyncParsableCommand {
         guard queue != nil || task != nil || !arguments.isEmpty else {
             throw ValidationError("specify what to pause with --queue, --task or --where")
         }
-        if let malformed = arguments.first(where: { !$0.dropFirst().contains("=") }) {
-            throw ValidationError("--where must have the form customer_id=42, not \"\(malformed)\"")
+        if arguments.contains(where: { $0.hasBytePrefix("=") || !$0.contains(ascii: "=") }) {
+            throw ValidationError("--where must have the form customer_id=42")
         }
     }
 
@@ -62,8 +63,8 @@ struct PauseCommand: AsyncParsableCommand {
         )
 
         let flow = try FlowControl(celery)
-        let details = until.map { "until \($0.iso); \(reason)" } ?? reason
         let redactedPause = pause.redacted(celery.configuration.redaction)
+        let details = until.map { "until \($0.iso); \(redactedPause.reason)" } ?? redactedPause.reason
         if pause.isOfWholeQueue {
             try await celery.audited("queue-pause", queue ?? "", details: details) {
                 let (_, silentWorkers) = try await QueuePauser(celery).pause(pause)
@@ -89,7 +90,7 @@ struct PauseCommand: AsyncParsableCommand {
     private var argumentValues: [String: String] {
         var values: [String: String] = [:]
         for argument in arguments {
-            let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            let parts = argument.split(ascii: "=", maxSplits: 1, omittingEmptySubsequences: false)
             values[String(parts[0])] = String(parts[1])
         }
         return values
