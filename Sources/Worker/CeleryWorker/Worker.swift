@@ -183,9 +183,8 @@ public final class Worker: Service {
             "\($0.message.label) for \(Duration.nanoseconds($0.elapsed(at: now)).secondsText) s"
         }
         let counts = core.pool.runners.counts
-        logger.notice(
-            "running \(runs.count), waiting \(counts.waiting), threads \(counts.threads)\(runs.map { "\n  " + $0 }.joined())"
-        )
+        let summary = "running \(runs.count), waiting \(counts.waiting), threads \(counts.threads)"
+        logger.log(level: .notice, lines: [summary] + runs.map { "  " + $0 })
     }
 
     private struct ShutdownBeforeStart: Error {}
