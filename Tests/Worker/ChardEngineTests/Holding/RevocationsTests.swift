@@ -23,6 +23,21 @@ struct RevocationsTests {
         #expect(revocations.snapshot == ["other", "id-1"])
     }
 
+    @Test(arguments: [
+        ("7c9e6679-7425-40de-944b-e07fc1f90ae7", true), ("886313e1-3b8a-5372-9b90-0c9aee199e5d", false),
+        ("7c9e6679742540de944be07fc1f90ae7", false), ("daily-report", false),
+    ])
+    func onlyAGeneratedIDOutlastsItsLifetime(id: String, lasts: Bool) {
+        var settings = WorkerSettings()
+        settings.revokeExpires = .zero
+        let revocations = Revocations(settings, results: nil, running: RunningTasks(), logger: .silent)
+        revocations.revoke([id])
+        #expect(revocations.contains(id) == lasts)
+        #expect(revocations.forNeighbours == (lasts ? [id] : []))
+        revocations.forget([id])
+        #expect(!revocations.contains(id))
+    }
+
     @Test func byStamp() throws {
         revocations.revoke(stamps: ["h": ["v", 1]])
         let stamped = try TaskMessage.sample {
@@ -78,7 +93,7 @@ struct RevocationStoreTests {
         let results = RedisResults(settings, url: try RedisURL(try #require(ServersUnderTest.redis)))
         defer { results.close() }
         try await body(results)
-        for key in ["chard-revoked", "chard-revoked-stamps"] {
+        for key in ["chard-revoked", "chard-revoked.pending", "chard-revoked-stamps"] {
             _ = try await results.client.send(RedisCommand("DEL", key: prefix + key))
         }
     }
@@ -118,6 +133,24 @@ struct RevocationStoreTests {
             first.revoke(["a"])
             first.revoke(stamps: ["h": ["v"]])
             try await eventually(within: .seconds(10)) { second.contains("a") && second.match(names: ["h"], stamps: ["h": "v"]) != nil }
+        }
+    }
+
+    @Test func aPendingRevocationEndsWithItsMessageOrAtTheLimit() async throws {
+        try await withResults { results in
+            let ids = (0..<3).map { _ in TaskID.make() }
+            let store = RevocationStore(results, limit: 2, lifetime: 60)
+            for (time, id) in ids.enumerated() { try await store.save(ids: [id], now: Double(time)) }
+
+            let late = revocations(results)
+            await late.start(within: .seconds(60))
+            defer { late.stop() }
+            #expect(late.snapshot == [ids[1], ids[2]])
+            #expect(late.forNeighbours.isEmpty)
+
+            try await store.noteDiscarded(ids[1])
+            try await eventually(within: .seconds(10)) { late.snapshot == [ids[2]] }
+            #expect(try await store.loadPending().map(\.id) == [ids[2]])
         }
     }
 
