@@ -133,6 +133,21 @@ def test_a_url_comes_from_a_variable_or_its_file_but_not_both(describe, tmp_path
 
 
 def test_beat_is_chards_only_with_redis(describe):
-    assert describe("beat")["replacement"][-5:] == ["-m", "celery", "-A", "proj", "beat"]
+    assert describe("beat")["runs_celery_beat"]
     manifest = describe("beat run --max-interval 5", "app.conf.result_backend = 'redis://redis.invalid'")
-    assert manifest["arguments"] == ["beat", "--max-interval=5"]
+    assert manifest["arguments"] == ["beat", "--max-interval=5"] and "runs_celery_beat" not in manifest
+
+
+def test_only_the_beats_of_one_app_share_a_lock(describe):
+    lock = describe("beat")["schedule_id"]
+    assert describe("worker -B", "app.conf.broker_url = 'amqp://alias.invalid/shop'")["schedule_id"] == lock
+    for change in "main = 'other'", "conf.broker_url = 'amqp://rabbit.invalid/other'", "conf.task_default_queue = 'q'":
+        assert describe("beat", f"app.{change}")["schedule_id"] != lock
+
+
+@pytest.mark.parametrize("command", ["beat", "worker -B"])
+@pytest.mark.parametrize("backend", [None, "redis://redis.invalid"])
+def test_only_chards_beat_reports_an_unused_schedule_file(describe, command, backend):
+    source = f"app.conf.update(beat_schedule_filename='runs', beat_sync_every=1, result_backend={backend!r})"
+    notes = [note for note in describe(command, source)["notes"] if "schedule" in note or "beat_sync_every" in note]
+    assert [note.partition(":")[0] for note in notes] == ["the schedule file (--schedule) is not used"] * bool(backend)

@@ -10,6 +10,8 @@ import Synchronization
 final class WorkerCore: WorkerComponent {
     let pipeline: Pipeline
     let partitions: PartitionMember?
+    /// Nil unless `-B` runs Celery's own beat.
+    let celeryBeat: EmbeddedCeleryBeat?
     /// Handles a signal that was sent to the app's main process.
     let onPythonSignal = Mutex<(@Sendable (Int32) -> Void)?>(nil)
     /// Whether a reload has become a restart, and the app has threads that may never end.
@@ -30,6 +32,7 @@ final class WorkerCore: WorkerComponent {
         controls: WorkerControls = WorkerControls()
     ) throws {
         control = ControlPlane(controls)
+        celeryBeat = try EmbeddedCeleryBeat(celery, shutdown: shutdown)
         pipeline = try Pipeline(
             celery: celery,
             configuration: configuration,

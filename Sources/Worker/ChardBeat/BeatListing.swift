@@ -28,6 +28,10 @@ public struct BeatListing: Sendable {
     /// Whether `leader` can be told: it is kept in Redis.
     public var knowsLeader = false
     package private(set) var ownership = ScheduleOwnership()
+    /// Celery's beat, if `chard` runs it or has run it last.
+    package private(set) var celeryBeat: CeleryBeatRecord?
+    /// The last run that this beat has sent, by the entry's name.
+    private var celeryBeatRuns: [String: BeatRun] = [:]
 
     /// How long somebody waits who wants to see it.
     private static let patience = Duration.seconds(3)
@@ -42,6 +46,7 @@ public struct BeatListing: Sendable {
         var imported: [String: Timestamp] = [:]
         var entries = settings.entries
         let sender = BeatSender(celery: celery, prefix: prefix)
+        let record = try await celery.celeryBeatRecord()
         if let client = celery.results?.client {
             let store = RedisBeatStore(client: client, prefix: prefix)
             memory = try await store.memory(timeout: Self.patience)
@@ -51,7 +56,7 @@ public struct BeatListing: Sendable {
             let overlaps = OverlapGuard(store: store, sender: sender)
             for entry in entries { blockers[entry.name] = try await overlaps.blocker(of: entry) }
             do {
-                leader = try await Beat.lock(celery).holder()
+                leader = try await celery.leaderOfOwnBeat(beside: record)
                 knowsLeader = true
             } catch  where settings.lock == .kubernetes {
                 // The schedule is also listed from outside the cluster, and by pods without a token.
@@ -80,6 +85,10 @@ public struct BeatListing: Sendable {
                 blocker: blockers[entry.name]
             )
         }
+        celeryBeat = record
+        for entry in entries where record != nil {
+            celeryBeatRuns[entry.name] = try await celery.celeryBeatRuns(of: entry.name).first
+        }
         assignOwners()
     }
 
@@ -93,9 +102,10 @@ public struct BeatListing: Sendable {
 
     /// Chard's records and pauses say nothing about a task that another beat sends.
     private mutating func assignOwners() {
-        rows = rows.map { [ownership] row in
+        rows = rows.map { [ownership, celeryBeatRuns] row in
             let owner = ownership.owner(of: row.entry.name)
-            var row = owner.takesChanges ? row : Row(entry: row.entry, isPending: false)
+            let run = celeryBeatRuns[row.entry.name]
+            var row = owner.takesChanges ? row : Row(entry: row.entry, last: run?.time, lastID: run?.id, isPending: false)
             row.owner = owner
             return row
         }

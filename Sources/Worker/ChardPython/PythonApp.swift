@@ -157,7 +157,7 @@ package final class PythonApp: Sendable {
     }
 
     /// Replaces this process with the manifest's `replacement`. Returns only if that cannot be started.
-    package static func becomeReplacement(_ loader: PythonLoader) async -> any Error {
+    private static func becomeReplacement(_ loader: PythonLoader) async -> any Error {
         for note in loader.manifest.notes { StandardError.write("note: \(note)") }
         await loader.exit.wait()
         return OwnProcess.replace(with: loader.manifest.replacement)
@@ -166,8 +166,7 @@ package final class PythonApp: Sendable {
     /// Applies Celery's daemon options to this process.
     private static func prepareProcess(_ loader: PythonLoader) async throws {
         let manifest = loader.manifest
-        // `chard beat` first records that it becomes Celery's beat.
-        if !manifest.replacement.isEmpty, !manifest.runsCeleryBeat { throw await becomeReplacement(loader) }
+        if !manifest.replacement.isEmpty { throw await becomeReplacement(loader) }
         if let (user, group, groups) = manifest.user { try OwnProcess.become(user: user, group: group, groups: groups) }
         if let path = manifest.pidFile { try PIDFile.create(path) }
         if let path = manifest.logFile { try redirectLog(to: path) }

@@ -119,11 +119,16 @@ def test_redbeat_replaces_chards_beat_and_back(redis_proj: PythonApp) -> None:
 
     other = start(proj, "other", *chard, "beat", "-l", "INFO", "-S", REDBEAT)
     other.wait_for_log("Sending due task watering", 60)
-    monitor.wait("not Chard's", selector=BEAT_ROW)
+    monitor.wait("Celery's", selector=BEAT_ROW)
     eventually(lambda: not alerts(monitor), 60, what="the end of the alerts")
     assert_only_listed(monitor)
     assert f"the scheduler is {REDBEAT}" in rejection(proj, "pause", "watering")
+    assert "runs Celery's beat" in monitor.text("main", "/schedules")
+    assert monitor.text("tbody tr", "/schedules/watering")
     other.stop()
+    monitor.wait("stopped", selector=BEAT_ROW)
+    eventually(lambda: "dependency" in alerts(monitor), what="an alert for Celery's stopped beat")
+    assert "Celery's beat has stopped" in monitor.text("main", "/schedules")
 
     own = start(proj, "own-again", *chard, "beat", "-l", "INFO")
     own.wait_for_log("Sending due task watering", 60)

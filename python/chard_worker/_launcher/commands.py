@@ -6,6 +6,7 @@ So `-A`, `--workdir`, the app's own options and settings after `--` all mean wha
 import contextlib
 import functools
 import os
+import signal
 import sys
 import traceback
 from collections.abc import Callable
@@ -23,9 +24,9 @@ from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
 from .. import _patches as patches
 from .. import signing
-from .._child.children import Setup, allow_setsid
+from .._child.children import Setup, allow_setsid, die_with_parent
 from .._common import redis_transport
-from .._main import reloading, worker_state
+from .._main import celery_beat, reloading, worker_state
 from .._main.main_process import MainProcess
 from .._patches import environment, tls
 from .._protocol.exiting import exit_program, has_background_work, has_threads_to_join
@@ -93,7 +94,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             # Exit with the status of the app's `sys.exit`, or of its failed import.
             _report_early_exit(end, loader)
             fail(end.code if isinstance(end.code, int) else int(end.code is not None))
-        if line.command == "worker" and serves:
+        if is_daemon and serves:
             # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
             raise
     except Exception:
@@ -210,10 +211,12 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
         else:
             loader.report({**describe(worker)[0], "pool": None})
 
+    run_celery_beat = Beat.run
+
     def run_beat(beat: Any) -> None:
-        described = manifest.of_beat(beat, line, chard_options)
-        if "replacement" in described:
-            return loader.report(described)
+        described = manifest.of_beat(beat, chard_options)
+        if described.get("runs_celery_beat"):
+            return _run_celery_beat(beat, run_celery_beat, described, loader)
         # Only the entries of queues.yaml need the app for their messages. Otherwise beat saves its memory.
         _report_and_build_messages(
             beat.app, described, loader, stays=manifest.has_own_settings(chard_options) or has_background_work()
@@ -232,6 +235,32 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
     defaults = _pod_options() if line.command == "worker" else []
     _run_celery([*line.globals, line.command, *defaults, *line.rest])
+
+
+def _run_celery_beat(beat: Any, run: Callable[[Any], None], described: dict[str, Any], loader: Loader) -> None:
+    """Reports the manifest, and runs Celery's own beat in this process once `chard` asks for it."""
+    loader.report(described)
+    if (order := loader.receive()) is None:
+        return
+    loader.report_fork(order.number, os.getpid())
+    # Set the death signal again, because switching the user clears it.
+    die_with_parent(loader.parent)
+    detach.discard_errors()
+    # As under Celery, HUP ends beat unless the app handles it. `__main__.py` has installed a handler that ignores it.
+    if getattr(signal.getsignal(signal.SIGHUP), "__name__", None) == "_ignore":
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)
+
+    create = beat.Service
+
+    def create_supervised(*args: Any, **kwargs: Any) -> Any:
+        service = create(*args, **kwargs)
+        celery_beat.supervise(service, order.descriptors[0])
+        return service
+
+    beat.Service = create_supervised
+    # The pid file names `chard`.
+    beat.pidfile = None
+    run(beat)
 
 
 def _reject_redis_connections() -> None:

@@ -1,6 +1,8 @@
 """Describes the app to the worker. `Sources/Core/ChardSettings/Python/PythonManifest.swift` reads it."""
 
+import hashlib
 import importlib.util
+import json
 import logging
 import os
 import sys
@@ -16,9 +18,8 @@ from .. import _patches as patches
 from .. import signing
 from .._child.children import Setup
 from .._common.instrumentation import is_instrumented
-from .._main import compatibility, task_manifest
+from .._main import celery_beat, compatibility, task_manifest
 from .._main.control import own_commands
-from .._patches import environment, tls
 from .._runtime import task_kinds
 from .._settings import Translation, Unsupported, option_rules, translate
 from .._settings.backend import class_and_url
@@ -74,6 +75,8 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
     if beat_reasons:
         notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
+    elif worker.beat:
+        notes += _unused_schedule_file(worker.schedule_filename)
 
     arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
     asynchronous = _async_tasks(app, pool, notes)
@@ -99,54 +102,48 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
     if beat_reasons:
-        manifest |= _running_celery_beat(beat_reasons)
+        manifest |= _running_celery_beat(app, beat_reasons)
     return manifest, Setup(worker, pool, bool(asynchronous), bool(beat_reasons), max(1, connections // loops))
 
 
-def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
-    """Returns the manifest for `beat`. It names a replacement command if the app needs Celery's own beat."""
+def of_beat(beat: Any, own_options: list[str]) -> dict[str, Any]:
+    """Returns the manifest for `beat`. It has `runs_celery_beat` if the app needs Celery's own beat."""
     beat.app.loader.init_worker()
     beat.app.finalize(auto=True)
-    by_variables = _sign_by_variables(beat.app)
+    _sign_by_variables(beat.app)
     translation = translate(beat.app)
-    if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
-        if tls.applies_to(beat.app):
-            raise Unsupported(
-                "this app needs Celery's own beat, which does not read Chard's tls settings; set broker_use_ssl in "
-                "the app"
-            )
-        if by_variables:
-            raise Unsupported(
-                "this app needs Celery's own beat, which does not read the CHARD_SIGNING_ variables; call "
-                "chard_worker.signing.setup(app) in the app"
-            )
-        return {
-            **_common_fields(beat.app, translation, ["beat", *own_options]),
-            **_running_celery_beat(reasons),
-            "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
-            "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
-        }
-
     arguments = ["beat", *own_options]
-    if beat.max_interval:
-        arguments.append(f"--max-interval={beat.max_interval}")
     if beat.loglevel != logging.WARNING:
         arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
 
+    if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
+        translation.notes.append(
+            f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"
+        )
+        described = _common_fields(beat.app, translation, arguments) | _daemon_options("celery")
+        return described | _running_celery_beat(beat.app, reasons)
+
+    if beat.max_interval:
+        arguments.append(f"--max-interval={beat.max_interval}")
     translation.notes += _unused_beat_options(beat)
     return _common_fields(beat.app, translation, arguments) | _daemon_options("celery")
 
 
 def _unused_beat_options(beat: Any) -> list[str]:
     """Returns a note for each option of `celery beat` that Chard's beat does not use."""
-    notes = []
-    if beat.schedule != "celerybeat-schedule":
-        notes.append("the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis")
+    notes = _unused_schedule_file(beat.schedule)
     if getattr(beat, "remote_control", None) or getattr(beat, "hostname", None):
         notes.append(
             "Chard's beat does not answer remote control (--enable-remote-control, --hostname); use its health port"
         )
     return notes + unused_daemon_options()
+
+
+def _unused_schedule_file(name: str | None) -> list[str]:
+    """Returns a note if `--schedule` or `beat_schedule_filename` names a file for Chard's beat."""
+    if name in (None, celery_beat.DEFAULT_FILE):
+        return []
+    return ["the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis"]
 
 
 def _summary(app: Any, concurrency: int, pool: str) -> str:
@@ -217,12 +214,23 @@ def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_optio
     return reasons
 
 
-def _running_celery_beat(reasons: list[str]) -> dict[str, Any]:
+def _running_celery_beat(app: Any, reasons: list[str]) -> dict[str, Any]:
     """Returns the fields that say that Celery's own beat runs, and why.
 
     Chard records this for the monitor and the commands, which do not see beat's command line.
     """
-    return {"runs_celery_beat": True, "celery_beat_reason": reasons[0]}
+    return {"runs_celery_beat": True, "celery_beat_reason": reasons[0], "schedule_id": _schedule_id(app)}
+
+
+def _schedule_id(app: Any) -> str:
+    """Returns the name of the beat's lock, which keeps apart the schedules of apps that share a Redis.
+
+    The broker's host is left out, because two replicas may reach it under different names.
+    """
+    with app.connection_for_write() as connection:
+        virtual_host = str(connection.virtual_host or "").strip("/")
+    parts = [app.main or "__main__", virtual_host, app.conf.task_default_queue]
+    return hashlib.sha256(json.dumps(parts).encode()).hexdigest()[:12]
 
 
 def has_own_settings(own_options: list[str]) -> bool:

@@ -29,6 +29,7 @@ from .._protocol.loader import Loader
 from .._protocol.worker_calls import worker_calls
 from . import compatibility, stand_ins, worker_state
 from .consumer import ConsumerSteps
+from .embedded_beat import EmbeddedBeat
 from .forks import Forks
 from .helper import Helper
 from .in_process import InProcess
@@ -182,6 +183,8 @@ class MainProcess:
         elif role is Role.HELPER:
             self._loader.report_fork(number, os.getpid())
             self._serve_requests(number, Channel(descriptor))
+        elif role is Role.BEAT:
+            EmbeddedBeat(self._worker.beat, self._loader, self._loop, number, descriptor).install()
         elif self._pool and not self._is_stopping:
             self._pool.start(number, role, index, descriptor)
         else:

@@ -2,14 +2,11 @@
 
 The rules are those of `Sources/Core/ChardConfig/DeploymentEnvironment.swift`. They are applied to each
 connection and backend, not to the app's settings, because an app may replace those at any time.
-
-This file also runs as a script, so it has no relative imports.
 """
 
 import functools
 import os
 import re
-import sys
 from typing import Any
 
 from celery import Celery
@@ -93,21 +90,3 @@ def install() -> None:
 def _is_amqp(connection: Any) -> bool:
     """A virtual host means something else to other transports, such as the database number of Redis."""
     return connection.transport_cls in _AMQP
-
-
-def celery_command(app: Celery) -> list[str]:
-    """The equivalent of `python -m celery` that stays in the app's environment."""
-    if not (name := name_of(app)):
-        return [sys.executable, "-m", "celery"]
-    # Running the file directly would put this package's modules on the path, in place of the working directory.
-    start = "import runpy, sys; runpy.run_path(sys.argv.pop(1), run_name='__main__')"
-    return [sys.executable, "-c", start, os.path.abspath(__file__), name]
-
-
-if __name__ == "__main__":
-    from celery.__main__ import main
-
-    os.environ[_VARIABLE] = sys.argv.pop(1)
-    sys.argv[0] = "celery"
-    install()
-    main()

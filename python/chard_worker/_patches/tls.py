@@ -40,15 +40,6 @@ def install() -> None:
         _install_for_redis()
 
 
-def applies_to(app: Celery) -> bool:
-    """Whether the app depends on this module to connect to its broker."""
-    return "broker" in _settings and not app.conf.broker_use_ssl and _has_tls_scheme_only(app.conf.broker_write_url)
-
-
-def _has_tls_scheme_only(url: object) -> bool:
-    return str(url).startswith("amqps") or (str(url).startswith("rediss") and "ssl_" not in str(url))
-
-
 def login_method(own: object) -> object:
     """Returns the login method of queues.yaml, or else the app's own."""
     return _settings["login_method"].upper() if "login_method" in _settings else own

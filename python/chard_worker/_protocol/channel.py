@@ -23,6 +23,7 @@ class Role(enum.IntEnum):
     ASYNC_TASKS = 1
     HELPER = 2
     CALLS = 3
+    BEAT = 4
 
 
 # The kinds of `Order`. These constants are plain numbers, not enums, because every task uses them.

@@ -34,7 +34,6 @@ _RECONNECTS = "Chard always reconnects, without limit"
 _OWN_QUEUES = "Chard declares its queues for control and events with Celery's defaults"
 _OWN_LOOP = "Chard replaces Celery's consumer, pool and autoscaler"
 _NO_WAITING = "Chard decides itself where delayed tasks wait, and loses none at shutdown"
-_BEAT_STATE = "Chard's beat keeps its last runs in Redis"
 
 #: Settings of backends that only Python can use.
 BACKEND_PREFIXES = (
@@ -70,6 +69,7 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
         Python(),
         """
         imports include beat_remote_control_max_tick_age broker_pool_acquire_timeout broker_pool_limit
+        beat_schedule_filename beat_sync_every
         redis_max_connections redis_retry_on_timeout redis_socket_connect_timeout redis_socket_keepalive
         result_accept_content result_backend_always_retry result_backend_base_sleep_between_retries_ms
         result_backend_max_retries result_backend_max_sleep_between_retries_ms result_cache_max
@@ -103,7 +103,6 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (NoEffect(_RECONNECTS, same=(None, 0)), "broker_connection_max_retries"),
     (NoEffect("Chard checks heartbeats at its own rate"), "broker_heartbeat_checkrate"),
     (NoEffect("Chard creates Celery's delay queues as quorum queues"), "broker_native_delayed_delivery_queue_type"),
-    (NoEffect(_BEAT_STATE), "beat_schedule_filename beat_sync_every"),
     (
         NoEffect(_OWN_QUEUES),
         """

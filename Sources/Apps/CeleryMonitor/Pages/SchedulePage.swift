@@ -59,6 +59,8 @@ struct SchedulePage: Page {
             listing = try await monitor.schedule().listing
             if let control, listing.rows.contains(where: { $0.entry.name == name }) {
                 runs = try await monitor.ask(.redis) { try await control.runs(of: name) }
+            } else if listing.celeryBeat != nil {
+                runs = try await monitor.celery.celeryBeatRuns(of: name)
             }
         } catch {
             throw PageError.unavailable(

@@ -73,12 +73,17 @@ struct SchedulesPage: Page {
                 "Cannot read the last runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
+        let hasCeleryBeatStopped = listing.celeryBeat.map(evidence.showsEnd) ?? false
         var rows: [Row] = []
         for row in listing.rows {
             var shown = Self.row(row, monitor, isSent: listing.leader != nil)
             shown.canSend = listing.ownership.rejection(of: .send, for: row.entry.name) == nil
             // Without its lock, nobody can tell whether Chard's beat is on time.
             if !row.owner.isRecorded || !listing.knowsLeader { shown.show(evidence, of: row) }
+            if hasCeleryBeatStopped, !row.owner.takesChanges {
+                shown.stateText = "no active beat"
+                shown.stateKind = "warning"
+            }
             if let id = row.lastID, let task = try await monitor.history.task(id) {
                 shown.lastPath = "/tasks/\(Format.path(id))"
                 (shown.lastState, shown.lastClass) = (task.state, Format.stateClass(task.state))
@@ -87,7 +92,10 @@ struct SchedulesPage: Page {
         }
         let owner = listing.ownership.owner()
         let unlisted = listing.ownership.ownerOfUnlisted
-        let (leaderText, leaderKind) = Self.beat(owner, leader: listing.leader)
+        let (leaderText, leaderKind) =
+            hasCeleryBeatStopped
+            ? ("Celery's beat has stopped", "critical")
+            : Self.beat(owner, leader: listing.leader, celeryLeader: listing.celeryBeat?.leader)
         return Model(
             rows: rows,
             leaderText: leaderText,
@@ -107,8 +115,13 @@ struct SchedulesPage: Page {
         -A to see those of your app's beat_schedule.
         """
 
-    private static func beat(_ owner: ScheduleOwner, leader: String?) -> (text: String, kind: String) {
+    private static func beat(
+        _ owner: ScheduleOwner,
+        leader: String?,
+        celeryLeader: String?
+    ) -> (text: String, kind: String) {
         if let leader { return ("\(leader) is the active beat", "good") }
+        if let celeryLeader { return ("\(celeryLeader) runs Celery's beat", "good") }
         if case .celery = owner { return ("Celery's beat", "off") }
         return owner == .stopped ? ("Chard's beat has stopped", "critical") : ("no beat has been seen yet", "off")
     }
@@ -160,7 +173,7 @@ extension SchedulesPage.Row {
     /// because another scheduler may have disabled it.
     fileprivate mutating func show(_ evidence: BeatEvidence, of row: BeatListing.Row) {
         if row.owner.takesChanges, !row.entry.isEnabled { return }
-        if let time = evidence.seen[entryName] { last = Format.time(time) }
+        if row.owner.takesChanges || row.last == nil, let time = evidence.seen[entryName] { last = Format.time(time) }
         noRunText = "not seen"
         if isOverdue || !row.owner.takesChanges {
             next = nil

@@ -48,8 +48,10 @@ package struct PythonManifest: Sendable, Equatable {
     package var replacement: [String] { strings("replacement") }
     /// Why only Celery's beat can send the app's periodic tasks. Nil if Chard's can.
     package var celeryBeatReason: String? { value["celery_beat_reason"]?.stringValue }
-    /// Whether this command runs Celery's beat, in the worker or as its `replacement`.
+    /// Whether this command runs Celery's beat, as `beat` or as `worker -B`.
     package var runsCeleryBeat: Bool { value["runs_celery_beat"]?.boolValue ?? false }
+    /// Names the lock of Celery's beat, which keeps apart the apps that share a Redis.
+    package var scheduleID: String { value["schedule_id"]?.stringValue ?? "" }
     /// Whether the command line uses something that only Celery's own command has.
     package var isForCelery: Bool { value["for_celery"]?.boolValue ?? false }
     /// The lines that `--list` prints, one for each control command of the app.

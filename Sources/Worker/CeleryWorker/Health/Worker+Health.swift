@@ -25,6 +25,7 @@ extension WorkerCore {
         checks.append(.init("runners", runnersVerdict))
         checks.append(.init("work", troubles.verdict))
         if let python = pythonVerdict { checks.append(.init("python", python)) }
+        if let celeryBeat { checks.append(.init("beat", celeryBeat.verdict)) }
         if let redis = await redis { checks.append(.init("result_backend", redis)) }
         return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun, warnings: celery.denials.warnings)
     }

@@ -81,10 +81,7 @@ package final class WorkerRuntime: Sendable {
 
     /// Runs the worker, with the embedded beat if there is one.
     private func consume() async throws {
-        let beatTask = Task {
-            await celery.recordCeleryBeat()
-            await beat?.run()
-        }
+        let beatTask = Task { await beat?.run() }
         let beatWatch = Task { await beat?.watchForOtherBeats() }
         defer {
             beat?.stop()
@@ -92,7 +89,7 @@ package final class WorkerRuntime: Sendable {
         }
         try await worker.run()
         beat?.stop()
-        await beatTask.value
+        _ = await beatTask.value
     }
 
     private func finish() async {

@@ -50,6 +50,8 @@ extension WorkerCore {
             shutdown.begin()
         } answer: { [self] name, arguments in
             answerPython(name, arguments)
+        } prepare: { [celeryBeat] loader in
+            celeryBeat?.attach(to: loader)
         }
         await pool.start(host)
         _ = await waitDuringStartup { pool.hasChildren }
@@ -149,6 +151,7 @@ extension WorkerCore {
         await python?.pool.stop(limitsThreads: limitsThreads) {
             coldShutdown.hasBegun || ContinuousClock.now >= deadline
         }
+        await celeryBeat?.finish()
     }
 
     /// Waits while the prefork pool's tasks handle the signal of a cold shutdown, as Celery does. Tasks that do not

@@ -133,7 +133,11 @@ struct RedisBeatStore: BeatStore {
         return (leader != nil, try await client.send(RedisCommand("GET", key: successorKey)).text)
     }
 
-    /// The timeout is short, because Celery's beat starts afterwards and may not need this Redis.
+    func writer(timeout: Duration) async throws -> String? {
+        try await client.send(RedisCommand("GET", key: leaderKey), timeout: timeout).text
+    }
+
+    /// The timeout is short, because Celery's beat may not need this Redis.
     func noteSuccessor(_ reason: String) async throws {
         _ = try await client.send(RedisCommand("SET", key: successorKey, reason), timeout: .seconds(3))
     }
@@ -251,7 +255,7 @@ struct RedisBeatStore: BeatStore {
         let reply = try await client.evaluate(
             script,
             keys: [leaderKey, lastKey, pendingKey, begunKey, runsPrefix + entry, importedKey],
-            arguments: ["\(lease.fence) \(lease.token)", entry, time, fingerprint] + (importMark.map { [$0] } ?? [])
+            arguments: [lease.storedForm, entry, time, fingerprint] + (importMark.map { [$0] } ?? [])
         )
         guard let number = reply.integer, number >= 0 else { throw BeatError.fenced }
         return number

@@ -31,7 +31,7 @@ package enum ScheduleOwner: Sendable, Hashable {
         explanation.map {
             """
             \($0) Entries that its scheduler keeps, for example in a database, are not listed. Chard cannot tell \
-            which tasks it has disabled, or when they run.
+            which tasks it has disabled, or when they run next.
             """
         }
     }

@@ -15,13 +15,17 @@ extension PythonPool {
         var stop: @Sendable (_ isCold: Bool) -> Void
         /// Handles the calls that read or change the worker's state.
         var answer: @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?
+        /// Called for each main process, before its bootsteps start.
+        var prepare: @Sendable (PythonLoader) -> Void
 
         package init(
             stop: @escaping @Sendable (_ isCold: Bool) -> Void,
-            answer: @escaping @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?
+            answer: @escaping @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?,
+            prepare: @escaping @Sendable (PythonLoader) -> Void
         ) {
             self.stop = stop
             self.answer = answer
+            self.prepare = prepare
         }
     }
 
@@ -53,6 +57,7 @@ extension PythonPool {
             logger.error("starting the app's main process: \(error)")
             loader.server.kill()
         }
+        state.withLock(\.host)?.prepare(loader)
 
         while let old = state.withLock({ vacateOrInstall(main, in: &$0) }) { await retire(old) }
         guard state.withLock({ $0.main === main }) else { return loader.server.kill() }

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import CeleryWorker
 import Testing
 
@@ -34,6 +35,17 @@ struct BeatEvidenceTests {
 
     @Test func theAppsOwnCallsDoNotHideThatChardsBeatHasStopped() throws {
         #expect(try evidence(celery: [1, 4, 19, 22]).condition(of: .stopped).state == .failing)
+    }
+
+    @Test func aSupervisedBeatHasStoppedUnlessAPlainOneHasSentSince() throws {
+        func record(leader: String? = nil, age: Double) -> CeleryBeatRecord {
+            let time = Timestamp(microsecondsSince1970: Int64((Self.now - age) * 1e6))
+            return CeleryBeatRecord(leader: leader, lastSeen: time, key: "")
+        }
+        let onSchedule = try evidence(celery: [5, 15, 25, 35])
+        #expect(onSchedule.showsEnd(of: record(age: 4)))
+        #expect(!onSchedule.showsEnd(of: record(age: 60)))
+        #expect(try !evidence().showsEnd(of: record(leader: "host", age: 1)))
     }
 
     @Test func twoBeatsAreReportedButNotAReplacement() throws {

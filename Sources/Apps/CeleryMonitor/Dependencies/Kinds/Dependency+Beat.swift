@@ -1,13 +1,19 @@
+import CeleryProtocol
 import CeleryWorker
 import ChardAlerts
 import ChardStores
 
 extension Dependency {
-    /// Checks that Chard's beat sends the periodic tasks alone and on time, if any are enabled. Another beat is not
-    /// judged.
+    /// Checks that Chard's beat sends the periodic tasks alone and on time, if any are enabled. Of Celery's beat,
+    /// it checks only that one which `chard` has started is still running.
     static func beat(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(ID("beat"), "Beat") {
             let (listing, evidence) = try await monitor.withEvidence(try await BeatListing(monitor.celery))
+            if let record = listing.celeryBeat {
+                if evidence.showsEnd(of: record) { return .stoppedCeleryBeat(record) }
+                if record.leader != nil, listing.leader == nil { return .ok("Celery's") }
+            }
+
             let active = listing.rows.filter { $0.entry.isEnabled && $0.pause == nil }
             guard !active.isEmpty else { return .unused }
 
@@ -38,7 +44,24 @@ extension Dependency {
     }
 }
 
+extension DependencyCondition {
+    fileprivate static func stoppedCeleryBeat(_ record: CeleryBeatRecord) -> DependencyCondition {
+        .failing(
+            "stopped",
+            "Celery's beat has stopped, so no periodic tasks are sent.",
+            advice: "See its log, and start chard beat or the worker with -B again. If you have removed or replaced "
+                + "that beat, delete the Redis key \(record.key)."
+        )
+    }
+}
+
 extension BeatEvidence {
+    /// Whether the recorded beat has stopped, and no plain `celery beat` has sent its tasks since.
+    func showsEnd(of record: CeleryBeatRecord) -> Bool {
+        let end = record.lastSeen.secondsSince1970 + SchedulesPage.patience
+        return record.leader == nil && !foreign.values.contains { $0 > end }
+    }
+
     /// The condition while no Chard beat is known to lead. That alone is no problem, because `celery beat` may send the
     /// tasks.
     func condition(of owner: ScheduleOwner) -> DependencyCondition {

@@ -1,7 +1,9 @@
 import ArgumentParser
 import CeleryWorker
+import ChardChildProcesses
 import ChardPython
 import Cluster
+import Logging
 
 /// `chard beat`: sends periodic tasks. The options are those of `celery beat`.
 struct BeatCommand: AsyncParsableCommand {
@@ -57,16 +59,9 @@ struct BeatRunCommand: AsyncParsableCommand {
     func validate() throws { try rejectWithoutApp(["--scheduler": scheduler]) }
 
     func run() async throws {
-        if let app = PythonApp.current, app.manifest.runsCeleryBeat {
-            // Celery's beat does not read Chard's settings, so an error in them must not stop it.
-            if let celery = (try? settings.load()).map({ Celery(configuration: $0) }) {
-                await celery.recordCeleryBeat()
-                celery.close()
-            }
-            throw await PythonApp.becomeReplacement(app.loader)
-        }
         let celery = try settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
         defer { celery.close() }
+        if let app = PythonApp.current, app.manifest.runsCeleryBeat { return try await runCeleryBeat(of: app, celery) }
         let interval = maxInterval.map { max($0.duration, .milliseconds(100)) }
         let beat = try Beat(celery, isSingle: noLock, maxInterval: interval)
         celery.startTraces()
@@ -77,5 +72,24 @@ struct BeatRunCommand: AsyncParsableCommand {
         let restarts = try await beat.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
         await celery.flushTraces()
         if restarts { await celery.restartProgram() }
+    }
+
+    /// Runs Celery's own beat as a child process, and exits with its status.
+    private func runCeleryBeat(of app: PythonApp, _ celery: Celery) async throws {
+        let beat = try CeleryBeat(celery, manifest: app.manifest, isSingle: noLock)
+        let companion = try ClusterMember.companion(for: celery)
+        await companion?.prepare()
+        let process = try CeleryBeatProcess(app.loader)
+        let restarts = try await beat.runUntilSignal(companion: companion, celery: celery) {
+            await process.run(under: $0)
+        }
+        if restarts { await celery.restartProgram() }
+
+        guard let status = process.exitStatus, !status.isSuccess else { return }
+        celery.logger.error("beat: Celery's beat has exited with \(status)")
+        switch status {
+        case .code(let code): throw ExitCode(code)
+        case .signal(let number): throw ExitCode(128 + number)
+        }
     }
 }

@@ -31,7 +31,7 @@ struct BeatRunsCommand: AsyncParsableCommand {
         let emptyText = owner.takesChanges ? "not run yet" : "no recorded runs"
         output.show(table, orElse: "\(entry.name) has \(emptyText)")
         if let explanation = owner.explanation {
-            StandardError.write("note: \(explanation) Chard does not record that beat's runs.")
+            StandardError.write("note: \(explanation) Its runs are recorded only if `chard` has started it.")
         }
     }
 }
