@@ -16,7 +16,7 @@ package final class TaskServices: EngineComponent {
     /// Nil unless the program uses middleware.
     let middleware: RunMiddleware?
     let roster: Roster
-    /// Nil unless the backend is `rpc://`.
+    /// Nil unless the backend is `rpc://`, or the gateway reads its tasks' states from the broker.
     let rpc: RPCResults?
     let runs: Runs
 
@@ -26,7 +26,7 @@ package final class TaskServices: EngineComponent {
         resources = runs.resources
         context = runs.context
         let settings = context.configuration.resultBackend
-        rpc = settings.isRPC ? RPCResults(context.celery, settings) : nil
+        rpc = settings.isRPC || context.configuration.isStoreInBroker ? RPCResults(context.celery, settings) : nil
         results = context.celery.workerStore
         leases = context.celery.taskStore?.leases(context.configuration)
         middleware = RunMiddleware(context.celery)

@@ -39,6 +39,14 @@ def test_retries_come_back_too(rpc):
     assert app.send_task("examples.retry", (3,)).get(timeout=WAIT) == 4
 
 
+def test_the_end_of_a_replacement_comes_back(rpc):
+    _, app = rpc()
+    add = app.signature("examples.add", (1, 2), immutable=True)
+    assert app.send_task("examples.replace", (add,)).get(timeout=WAIT) == 3
+    with pytest.raises(Exception, match="boom"):
+        app.send_task("examples.replace", (app.signature("examples.fail", ("boom",)) | add,)).get(timeout=WAIT)
+
+
 def test_a_hard_time_limit_comes_back(rpc):
     _, app = rpc(time_limit=1)
     with pytest.raises(TimeLimitExceeded):

@@ -130,6 +130,15 @@ struct TypedWorkflowTests {
         #expect(failure?.exception?.type == "ValueError")
     }
 
+    @Test func aFailureBeforeAnUntypedGroupEndsItsMembers() async throws {
+        let failing = try one.then(Reject()).signature
+        let work = try chain(failing, group(Number(value: 1).s, Number(value: 2).s))
+        let result = try await worker.celery.send(work)
+        _ = try await worker.runWaiting()
+        #expect(try await result.isReady())
+        await #expect(throws: TaskFailure.self) { try await result.value(timeout: .seconds(30)) }
+    }
+
     @Test func optionsApplyToTheLastTask() async throws {
         let work = one.then(all: [Plus(addedValue: 1), Plus(addedValue: 2)]).then(Join()).set(queue: "last")
         try await worker.celery.send(work)

@@ -41,8 +41,28 @@ public struct CanvasResult: Sendable {
 
     private func value(until end: ContinuousClock.Instant) async throws -> CeleryValue {
         guard let children else { return try await task.value(timeout: max(.zero, end - .now)) }
+        guard let parent = tuple.parent else { return try await values(of: children, until: end) }
+
+        // Celery stores a task's failure for the tasks after it, but not for the members of a following group.
+        let predecessor = CanvasResult(parent, results: results).task
+        return try await withThrowingTaskGroup(of: CeleryValue?.self) { group in
+            group.addTask { try await values(of: children, until: end) }
+            group.addTask {
+                // The predecessor is awaited concurrently rather than first, because it may ignore its result.
+                if let meta = try? await predecessor.ended(timeout: max(.zero, end - .now)) {
+                    try TaskFailure.check(meta, id: predecessor.id)
+                }
+                return nil
+            }
+            defer { group.cancelAll() }
+            for try await case let value? in group { return value }
+            throw CancellationError()
+        }
+    }
+
+    private func values(of members: [CanvasResult], until end: ContinuousClock.Instant) async throws -> CeleryValue {
         var values: [CeleryValue] = []
-        for child in children { values.append(try await child.value(until: end)) }
+        for member in members { values.append(try await member.value(until: end)) }
         return .array(values)
     }
 

@@ -19,40 +19,17 @@ public struct WorkflowResult<Output: Sendable>: Sendable {
     ///
     /// - Throws: `TaskFailure` if a task failed or was revoked, `CeleryError.timedOut`, or a decoding error.
     public func value(timeout: Duration = .seconds(60)) async throws -> Output where Output: Decodable {
-        try decode(try await wait(timeout: timeout))
+        try decode(try await canvas.value(timeout: timeout))
     }
 
     /// Waits until a workflow without a result has succeeded.
     public func value(timeout: Duration = .seconds(60)) async throws where Output == Void {
-        _ = try await wait(timeout: timeout)
+        _ = try await canvas.value(timeout: timeout)
     }
 
     /// Waits until a group of tasks without results has succeeded.
     public func value(timeout: Duration = .seconds(60)) async throws where Output == [Void] {
-        _ = try await wait(timeout: timeout)
-    }
-
-    /// Waits for the untyped result.
-    ///
-    /// A task's failure is stored for the tasks after it, but not for the members of a following group. So if the
-    /// workflow ends with a group, the task before that group is watched too.
-    private func wait(timeout: Duration) async throws -> CeleryValue {
-        guard canvas.children != nil, let predecessor = canvas.parents.first else {
-            return try await canvas.value(timeout: timeout)
-        }
-        return try await withThrowingTaskGroup(of: CeleryValue?.self) { group in
-            group.addTask { try await canvas.value(timeout: timeout) }
-            group.addTask {
-                // The predecessor is awaited concurrently rather than first, because it may ignore its result.
-                if let meta = try? await predecessor.task.ended(timeout: timeout) {
-                    try TaskFailure.check(meta, id: predecessor.id)
-                }
-                return nil
-            }
-            defer { group.cancelAll() }
-            for try await case let value? in group { return value }
-            throw CancellationError()
-        }
+        _ = try await canvas.value(timeout: timeout)
     }
 
     package func decode(_ value: CeleryValue) throws -> Output where Output: Decodable {

@@ -70,8 +70,11 @@ package struct SettlementPlan: Sendable {
             publication = .retry(after: delay)
             let result = JSONWriter.bytes(exception?.value ?? .null)
             storing = .state(.retry, result: result, traceback: traceback.isEmpty ? nil : traceback)
+        case .rejected(let rejected) where rejected.requeue && delivery == .atMostOnce:
+            // The message is acknowledged, so it cannot return.
+            store(.reject(reason: rejected.reason, requeue: true), traceback: nil, isInWorkflow)
         case .rejected(let rejected) where rejected.requeue:
-            answer = delivery == .atLeastOnce ? .requeue : .none
+            answer = .requeue
         case .rejected(let rejected):
             let exception = ExceptionRecord.reject(reason: rejected.reason, requeue: false)
             if keepsRejected { publication = .deadLetter(.rejected, rejected.reason) }

@@ -35,6 +35,8 @@ struct Workflow: WorkerComponent {
                 return (outcome, plans)
             case .replaced(let signature):
                 var canvas = canvas(for: run.message)
+                // The caller still waits for its reply.
+                if services.rpc != nil { canvas.replyTo = run.message.replyTo }
                 let task = try ReplacedTask(run.message)
                 let plan = try canvas.replacement(of: task, with: signature)
                 try ensureChordsAllowed([plan])
@@ -116,26 +118,29 @@ struct Workflow: WorkerComponent {
     /// Stores the failure for the tasks of a chain that will not run, and counts them in the chords they are part of.
     func fail(_ chain: [Signature], _ report: WorkflowReport, _ cause: MessageInHand) async throws {
         for task in FailedChain.tasks(chain) {
-            let id = task.options["task_id"]?.stringValue
             let membership = ChordMembership(task)
             var hasFailed = false
             if let membership, let stored = try await results?.meta(of: membership.taskID) {
                 hasFailed = stored.status == .failure || stored.status == .revoked
             }
-            if let id {
-                try await results?.store(
-                    ResultDocument(
-                        taskID: id,
-                        status: report.state,
-                        result: report.result,
-                        traceback: report.traceback,
-                        groupID: task.options["group_id"]?.stringValue,
-                        parentID: task.options["parent_id"]?.stringValue
-                    )
-                )
-            }
+            for unsent in [task] + FailedChain.members(of: task) { try await store(report, for: unsent) }
             if let membership, !hasFailed { try await join(membership, report, cause) }
         }
+    }
+
+    /// Stores a failure as the state of a task that will not be sent, or sends it to the task's caller.
+    private func store(_ report: WorkflowReport, for task: Signature) async throws {
+        guard let id = task.options["task_id"]?.stringValue else { return }
+        let document = ResultDocument(
+            taskID: id,
+            status: report.state,
+            result: report.result,
+            traceback: report.traceback,
+            groupID: task.options["group_id"]?.stringValue,
+            parentID: task.options["parent_id"]?.stringValue
+        )
+        try await results?.store(document)
+        try await services.rpc?.send(document, to: task.options["reply_to"]?.stringValue, correlationID: id)
     }
 
     /// Publishes a plan.

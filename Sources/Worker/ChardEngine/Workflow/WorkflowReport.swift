@@ -59,4 +59,21 @@ enum FailedChain {
         }
         return tasks
     }
+
+    /// The tasks whose results make up a group's result. Its caller waits for these, not for the group's own ID.
+    static func members(of group: Signature) -> [Signature] {
+        guard group.subtaskType == "group" else { return [] }
+        var members: [Signature] = []
+        var rest = [group]
+        while let next = rest.popLast() {
+            let parts = next.kwargs["tasks"]?.arrayValue ?? []
+            switch next.subtaskType {
+            case "group": rest += parts.compactMap { Signature(celeryValue: $0) }
+            case "chain": rest += parts.suffix(1).compactMap { Signature(celeryValue: $0) }
+            case "chord": rest += [next.kwargs["body"] ?? .null].compactMap { Signature(celeryValue: $0) }
+            default: members.append(next)
+            }
+        }
+        return members
+    }
 }

@@ -60,6 +60,18 @@ struct CanvasResultTests {
         celery.close()
     }
 
+    @Test func aFailureBeforeAGroupEndsTheWait() async throws {
+        let group = tuple("g", parent: tuple("first"), [tuple("a"), tuple("b")])
+        try await store("first", .failure, #"{"exc_type": "ValueError", "exc_message": [], "exc_module": "builtins"}"#)
+        for awaited in [group, tuple("outer", [group])] {
+            let failure = await #expect(throws: TaskFailure.self) {
+                try await CanvasResult(awaited, results: results).value()
+            }
+            #expect(failure?.id == "\(name)-first")
+        }
+        celery.close()
+    }
+
     @Test func aSavedGroupIsRestored() async throws {
         let first = tuple("first")
         let group = CanvasResult(tuple("g", parent: first, [tuple("a"), tuple("b")]), results: results)

@@ -80,7 +80,7 @@ struct SettlementPlanTests {
 
     @Test func anEarlyAcknowledgementLeavesNothingToAnswer() {
         #expect(plan(.succeeded([]), .atMostOnce) == "- | SUCCESS | none")
-        #expect(plan(.rejected(TaskRejected(requeue: true)), .atMostOnce) == "- | - | none")
+        #expect(plan(.rejected(TaskRejected(requeue: true)), .atMostOnce) == "- | FAILURE | none")
         #expect(plan(.retry(after: .zero, nil, traceback: ""), .atMostOnce) == "retry 0 | RETRY | none")
         #expect(plan(.interrupted, .atMostOnce) == "- | FAILURE | none")
     }

@@ -14,6 +14,13 @@ import Testing
         #expect(names == ["a", "celery.chord", "b", "celery.chord", "inner body"])
     }
 
+    @Test func aGroupsCallerWaitsForTheLastTaskOfEachMember() throws {
+        let chain = try Signature.chain([task("first"), task("last")])
+        let group = Signature.group([task("a"), chain, .chord([task("part")], body: task("body")), .group([task("b")])])
+        #expect(FailedChain.members(of: group).map(\.task).sorted() == ["a", "b", "body", "last"])
+        #expect(FailedChain.members(of: task("a")).isEmpty)
+    }
+
     @Test func nothingFollowsNothing() { #expect(FailedChain.tasks([]).isEmpty) }
 }
 
