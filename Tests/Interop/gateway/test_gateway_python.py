@@ -120,6 +120,46 @@ def test_results_arrive_with_any_backend_and_serializer(proj, front, kind):
     assert proj.notes("held") == []
 
 
+@pytest.mark.parametrize("backend", ["rpc://", None])
+def test_every_end_arrives_if_the_apps_backend_stores_nothing(proj, front, backend):
+    source = """
+    @app.task(name="delegate", bind=True)
+    def delegate(self, fails):
+        return self.replace(charge.si() | add.si(1, 2) if fails else add.si(1, 2))
+
+    @app.task(name="single", chard={"unique": True})
+    def single():
+        note("single")
+        gate()
+    """
+    proj.write(TASKS + source, backend=backend, task_ignore_result=True)
+    front.start(settings={"result_backend": {"url": proj.backend, "key_prefix": proj.folder.name + proj.broker[-10:]}})
+    proj.start("-c", "2")
+    assert front.send("add", 1, 2, wait=True)["result"] == 3
+    assert front.send("delegate", False, wait=True)["result"] == 3
+    assert front.send("delegate", True, wait=True)["error"]["type"] == "Declined"
+
+    first = front.send("single")
+    proj.noted("single")
+    duplicate = front.send("single", wait=True)
+    assert (duplicate["state"], first["id"] in duplicate["error"]["message"]) == ("REVOKED", True)
+    proj.open()
+    assert front.get(first, wait=True).json["state"] == "SUCCESS"
+
+
+def test_an_app_with_only_a_redis_broker_gets_the_results_of_python_and_command_tasks(redis_proj):
+    settings = {"tasks": {"greet": {"command": ["echo", '"hello"']}}}
+    redis_proj.write(backend=None).configure(**settings).start("-c", "1")
+    front = Front(redis_proj)
+    try:
+        front.start(settings=settings)
+        assert front.send("add", 1, 2, wait=True)["result"] == 3
+        assert front.send("greet", wait=True)["result"] == "hello"
+    finally:
+        for process in front.started:
+            process.kill()
+
+
 def test_a_tenant_gets_only_its_own_data(proj, front):
     proj.write(
         """

@@ -29,7 +29,7 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
     # A task would otherwise run in this process.
     app.conf.task_always_eager = False
     results = Results(app)
-    replies = Replies(app) if is_gateway and results.kind == "replies" else None
+    replies = Replies(app) if is_gateway and results.kind != "backend" else None
     # Separate threads, so that a result backend that hangs does not stop the sending.
     senders, readers = (ThreadPoolExecutor(_THREADS, initializer=app.set_current) for _ in range(2))
     operations: dict[str, tuple[ThreadPoolExecutor, Callable[..., Any]]] = {

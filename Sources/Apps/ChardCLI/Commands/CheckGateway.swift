@@ -16,7 +16,7 @@ enum CheckGateway {
     private static func replicasFinding(_ configuration: WorkerConfiguration) async -> SettingsCheck.Finding {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
-        guard celery.results != nil else {
+        guard celery.store != nil else {
             return .init(.problem, "gateway", "it stores tasks and limits in Redis; set result_backend.url")
         }
         guard let replicas = try? await GatewayReplicas.all(celery) else {

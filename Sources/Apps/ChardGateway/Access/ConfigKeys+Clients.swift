@@ -47,8 +47,8 @@ extension ConfigKeys {
         )
         static let sessions = ConfigKey(
             "sessions",
-            "Patterns of the session IDs that it can use, such as `shop:*`. With one `tenant`, they also apply to agent "
-                + "IDs, and must not overlap those of another tenant. Default: none."
+            "Patterns of the session IDs that it can use, such as `shop:*`. With one `tenant`, they also apply to "
+                + "agent IDs, and must not overlap those of another tenant. Default: none."
         )
         static let tenant = ConfigKey(
             "tenant",

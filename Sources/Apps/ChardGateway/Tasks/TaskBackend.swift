@@ -29,7 +29,7 @@ final class TaskBackend: Sendable {
     private let timeout: Duration
 
     init(_ environment: GatewayEnvironment, isOwn: Bool, context: GatewayContext) throws {
-        guard let results = environment.celery.results else {
+        guard let results = environment.celery.store else {
             throw GatewayError(
                 "cannot start the gateway: the environment \(environment.name) has no Redis result backend"
             )
@@ -65,24 +65,20 @@ final class TaskBackend: Sendable {
     }
 
     /// Why the results of some tasks never arrive, with the fix.
-    var warning: String? {
-        guard app?.description?.results == .disabled else { return survey?.finding }
-        return "the Celery app has no result backend, so its tasks stay PENDING; set its result_backend"
-    }
+    var warning: String? { survey?.finding }
 
     /// Whether the Celery app of `-A` has a task with this name.
     func appDefines(task: String) -> Bool { app?.description?.tasks.contains(task) ?? false }
 
     /// Whether this task will stay PENDING.
-    func hidesResult(of task: String) -> Bool {
-        guard let app = app?.description else { return survey?.hides(task) ?? false }
-        return app.results == .disabled && app.tasks.contains(task) && !app.ownBackends.contains(task)
-    }
+    func hidesResult(of task: String) -> Bool { survey?.hides(task) ?? false }
 
     /// Starts the app's process, if there is one.
     func start() async throws {
         try await app?.start()
-        if let warning { celery.logger.warning("gateway: \(warning)") }
+        if app?.description?.results == .disabled {
+            celery.logger.notice("gateway: the app has no result backend, so only Chard workers report their tasks")
+        }
     }
 
     func close() {
@@ -133,7 +129,7 @@ final class TaskBackend: Sendable {
             group.addTask { await self.watch() }
             guard let app else { return }
             group.addTask { await app.supervise() }
-            if app.description?.results == .replies {
+            if let description = app.description, description.results != .backend {
                 group.addTask { await AppReplies(app, into: self.results).run(for: self.celery) }
             }
         }

@@ -8,7 +8,7 @@ enum TaskSchemas {
         "A task to run.",
         .object([
             .required("task", .string(length: 1...200), "The name of the task."),
-            .optional("args", .array(.any), "Positional arguments. A client that is bound to a tenant must use `kwargs`."),
+            .optional("args", .array(.any), "Positional arguments. A client of one tenant must use `kwargs`."),
             .optional("kwargs", .jsonObject, "Keyword arguments."),
             .optional("countdown", seconds, "Seconds to wait before the task starts, at most a year."),
             .optional("eta", .time, "The earliest start, at most a year ahead. Use either this or `countdown`."),

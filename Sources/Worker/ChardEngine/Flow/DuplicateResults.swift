@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardStores
+import OrderedCollections
 
 /// Gives a dropped duplicate the result of the task that ran.
 ///
@@ -75,6 +76,7 @@ final class DuplicateResults: WorkerComponent {
             let isSilent = ignoringResult && root == original && run.known.rules.isPython
             try await watch(root, isSilent: isSilent, for: run)
             await celery.noteDelegation(of: run.message)
+            try await reply(to: run, droppedFor: root)
             return dropped(run, for: root)
         case (let root, .ended(let end)): return try await copyResult(of: root, endedAs: end, to: run, mayRun: mayRun)
         case (_, .forwarded): return nil
@@ -151,7 +153,22 @@ final class DuplicateResults: WorkerComponent {
             try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.retention(under: rules))
         }
         try await notify([follower(run).text], with: finalState)
+        try await reply(to: run, droppedFor: finalState.id)
         return dropped(run, for: finalState.id)
+    }
+
+    /// Sends REVOKED to a duplicate's caller if that gets its states as messages, as with `rpc://`. The original's
+    /// result then goes only to its own caller, so there is none to copy.
+    private func reply(to run: TaskRun, droppedFor original: String) async throws {
+        guard !run.ignoresResult else { return }
+        if run.known.rules.isPython {
+            guard let python, !python.sharesBackend else { return }
+            let message = PythonMessage(run.delivery, run.message)
+            _ = try await python.request("notify_duplicate", ["original": .string(original)], about: message)
+        } else if case .document(var document) = FinalState(of: original, run.known) {
+            document.taskID = run.message.id
+            try await RPCResults(celery, context.configuration.resultBackend).store(document, for: run.message)
+        }
     }
 
     private func follower(_ run: TaskRun) -> Follower { Follower(id: run.message.id, wantsResult: !run.ignoresResult) }
