@@ -1,12 +1,15 @@
 """The last runs of Celery's standard scheduler pass from one beat to the next."""
 
+import os
 from datetime import timedelta
+from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from celery import Celery
 from celery.beat import PersistentScheduler, Scheduler
-from chard_worker._main import last_runs
+from chard_worker._main import celery_beat, last_runs
 
 MINUTE = 60_000_000
 
@@ -50,3 +53,15 @@ def test_a_scheduler_with_its_own_storage_is_left_alone() -> None:
 
     app = Celery(set_as_current=False)
     assert [last_runs.are_local(kind(app, lazy=True)) for kind in (Subclass, Database)] == [True, False]
+
+
+@pytest.mark.parametrize(("name", "moves"), [(celery_beat.DEFAULT_FILE, True), ("runs", False)])
+def test_only_the_default_file_leaves_a_read_only_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, moves: bool
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr(os, "access", lambda *_: False)
+    service = SimpleNamespace(schedule_filename=name)
+    celery_beat._avoid_read_only_folder(service)
+    assert os.path.isabs(service.schedule_filename) == moves

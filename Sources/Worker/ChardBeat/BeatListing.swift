@@ -105,7 +105,8 @@ public struct BeatListing: Sendable {
         rows = rows.map { [ownership, celeryBeatRuns] row in
             let owner = ownership.owner(of: row.entry.name)
             let run = celeryBeatRuns[row.entry.name]
-            var row = owner.takesChanges ? row : Row(entry: row.entry, last: run?.time, lastID: run?.id, isPending: false)
+            let foreign = Row(entry: row.entry, last: run?.time, lastID: run?.id, isPending: false)
+            var row = owner.takesChanges ? row : foreign
             row.owner = owner
             return row
         }

@@ -157,3 +157,13 @@ def test_a_new_main_process_brings_a_new_beat(redis_proj: PythonApp) -> None:
     os.kill(proj.notes("main")[0][0], signal.SIGKILL)
     eventually(lambda: proj.notes("sent")[-1][2] != first, 60, what="a run of the new beat")
     assert has_ended(first) and fetch(f"http://127.0.0.1:{port}/live")[0] == 200
+
+
+@pytest.mark.parametrize("pool", ["prefork", "solo"])
+def test_a_reload_replaces_a_workers_beat(redis_proj: PythonApp, pool: str) -> None:
+    proj = redis_proj.write(SOURCE)
+    worker = proj.start("-c", "1", "-P", pool, "-B", REPLICA="worker")
+    first = proj.noted("sent")[0][2]
+    worker.signal(signal.SIGHUP)
+    eventually(lambda: proj.notes("sent")[-1][2] != first, 60, what="a run of the new beat")
+    assert has_ended(first) and "has exited" not in worker.log()

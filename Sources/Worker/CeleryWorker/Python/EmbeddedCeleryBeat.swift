@@ -4,7 +4,7 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// Supervises Celery's beat for `worker -B`. Each main process of the app forks a beat, and stops it with its bootsteps.
+/// Supervises Celery's beat for `worker -B`. Each main process of the app forks and stops its own beat.
 final class EmbeddedCeleryBeat: Sendable {
     private struct State {
         /// The beats that may still be running, the newest last.
