@@ -189,6 +189,14 @@ def test_every_thread_gets_a_confirm(is_exclusive):
     assert (worker.steps(), worker.direct) == (([], [True, True]) if is_exclusive else (["send job"], [True]))
 
 
+@pytest.mark.parametrize("name", ["resize", 42])
+@pytest.mark.parametrize("broker", ["amqp://broker.invalid", "amqp://other.invalid"])
+def test_the_apps_own_producer_keeps_its_connection_and_defaults(name, broker):
+    worker = Worker("amqp://broker.invalid")
+    Producer(Connection(broker), routing_key="jobs").publish("body", headers={"task": name})
+    assert (worker.calls, worker.direct) == ([], [False])
+
+
 def test_kombus_repeats_of_a_message_share_a_token():
     plain = Producer.publish
     worker = Worker("amqp://broker.invalid")

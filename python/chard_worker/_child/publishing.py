@@ -35,6 +35,8 @@ logger = get_logger("chard.broker")
 _ROUTING_TYPES = ("direct", "topic", "fanout", "headers")
 #: The transport options that decide where a message goes.
 _ADDRESS_OPTIONS = ("global_keyprefix", "virtual_host", "master_name", "sep", "priority_steps")
+#: Celery passes all of these. A call without them may rely on its own producer's defaults and connection.
+_CELERYS_OPTIONS = frozenset(("exchange", "routing_key", "serializer", "compression", "retry", "declare"))
 _CONTINUING_FUNCTIONS = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_callbacks_and_chain")}
 
 
@@ -65,6 +67,8 @@ def install(app: Any) -> None:
                 original(recorder, *args, **{**options, "retry": False})
                 with contextlib.suppress(_Undeclarable):
                     return _send(job, recorder, options.get("exchange"))
+        elif not options.keys() >= _CELERYS_OPTIONS:
+            return original(producer, *args, **options)
         elif job and not is_redis and sends.may_send(job) and _worker_can_replace(producer, own_connection()):
             recorder = ConnectedRecorder(producer)
             original(recorder, *args, **options)
