@@ -3,7 +3,9 @@
 import re
 import sys
 import uuid
+from contextlib import closing
 
+import pika
 import pytest
 
 from support.services import ROOT
@@ -93,6 +95,21 @@ def test_a_retry_keeps_its_position_when_the_broker_takes_its_messages_back(proj
     result.revoke()
     assert booked(proj, 1) == [2]
     assert result.state == "REVOKED"
+
+
+def test_a_retry_stays_first_when_it_nears_the_delivery_limit(proj):
+    """As after 15 consumer timeouts. Its copy makes the first fetch fail, so the partition must ask again."""
+    prepare(proj, "quorum")
+    turn_queue = "chard.turn.ledger.0"
+    with closing(pika.BlockingConnection(pika.URLParameters(proj.broker))) as connection:
+        connection.channel().queue_declare(turn_queue, durable=True, arguments={"x-queue-type": "quorum"})
+        proj.bare.send_task(turn_queue, "book", ("a", 1))
+        for _ in range(16):
+            with connection.channel() as channel:
+                eventually(lambda: channel.basic_get(turn_queue)[0], what="the retry")
+    book(proj, 2)
+    proj.start("-c", "1")
+    assert booked(proj, 2) == [1, 2]
 
 
 @pytest.mark.any_broker

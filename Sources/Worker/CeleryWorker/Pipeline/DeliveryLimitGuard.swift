@@ -47,7 +47,11 @@ struct DeliveryLimitGuard: WorkerComponent {
         let indices = nearLimit.keys.sorted()
         var renewed = nearLimit
         do {
-            let copies = try indices.compactMap { try nearLimit[$0]?.copy(at: context) }
+            let copies = try indices.compactMap { nearLimit[$0] }.map { delivery in
+                var copy = try delivery.copy(at: context)
+                if let queue = delivery.orderedRetryQueue { copy.routingKey = queue }
+                return copy
+            }
             // A full queue may accept some of them, and those must not run here too.
             let failures = await celery.publisher.failures(of: copies, timeout: Self.timeout)
             for failure in failures { renewed[indices[failure.index]] = nil }

@@ -104,6 +104,10 @@ package final class ConsumerDriver {
         } catch  where error.kind == .denied {
             lane.isTurnQueueDenied.store(true, ordering: .relaxed)
             return .nothing
+        } catch  where error.isRefusal {
+            // The queue cannot be created, for example because of the virtual host's limit, so it has no retry.
+            context.celery.troubles.note("looking for a retry of partition \(lane.queue.name)", error, isBypassed: true)
+            return .nothing
         } catch  where !error.endsConnection {
             context.celery.troubles.note("looking for a retry of partition \(lane.queue.name)", error)
             return .unavailable

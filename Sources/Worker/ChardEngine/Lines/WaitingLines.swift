@@ -147,10 +147,13 @@ struct WaitingLines: Sendable {
         add(.putBack(PriorityDispatch.Entry(run), key, isFetched: true, .retry(after: time), facts(of: lane)), to: lane)
     }
 
+    /// The line of `holdInPlace`.
+    static let inPlace = FlowLine.stray(0)
+
     /// Keeps a partition's message first for a while. Other queues can use its slot meanwhile.
     func holdInPlace(_ entry: PriorityDispatch.Entry, in lane: Lane, for time: Duration) {
         // Such a line needs nothing, and its messages pass the gates again.
-        let key = LineKey(lane: lane.index, line: .stray(0))
+        let key = LineKey(lane: lane.index, line: Self.inPlace)
         add(.putBack(entry, key, isFetched: false, .retry(after: time), facts(of: lane)), to: lane)
     }
 

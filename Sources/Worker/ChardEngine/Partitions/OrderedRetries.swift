@@ -85,4 +85,7 @@ struct OrderedRetries: EngineComponent {
 extension Delivery {
     /// Whether the message is a retry that keeps its partition's later tasks waiting.
     var isOrderedRetry: Bool { lane.isSerial && isTurn }
+
+    /// The queue to which a copy must go, so that an ordered retry keeps its position. Nil for other messages.
+    package var orderedRetryQueue: String? { isOrderedRetry ? ParkedMessage.turns(of: lane.queue.name) : nil }
 }

@@ -13,14 +13,18 @@ struct PartitionOrder: EngineComponent {
 
     /// Returns whether a message that has got the partition's slot may go on. If not, its slot has been freed.
     func admit(_ entry: PriorityDispatch.Entry, as delivery: Delivery) async -> Bool {
-        // A message in a line was admitted before it joined that line.
-        guard !delivery.isOrderedRetry, delivery.turn == nil else { return true }
+        guard !delivery.isOrderedRetry else { return true }
+        // A message in a line was admitted before it joined that line, unless a failed fetch has held it in place.
+        if let turn = delivery.turn, turn.key.line != WaitingLines.inPlace { return true }
         guard resources.embedding?.hasOneMessage != true else { return true }
         let lane = delivery.lane
         let isMarker = RetryMarker.matches(delivery)
         // On a new channel, the previous owner may have left a retry.
         guard isMarker || lane.retryFreeEpoch.load(ordering: .relaxed) != delivery.epoch else { return true }
 
+        // If it has to wait again, it does so without this turn.
+        var entry = entry
+        entry.turn = nil
         let reply = await broker.fetch(from: ParkedMessage.turns(of: lane.queue.name), lane: lane)
         switch reply {
         case _ where !delivery.isCurrent:
