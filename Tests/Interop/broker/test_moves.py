@@ -72,6 +72,15 @@ def test_countdowns_wait_in_memory_and_leave_the_prefetch_as_it_is(proj: PythonA
     eventually(lambda: proj.bare.ready("celery") == 90, WAIT, what="each task once in its queue")
 
 
+@pytest.mark.parametrize("options", [{"auto_delete": True}, {"queue_arguments": {"x-single-active-consumer": True}}])
+def test_countdowns_do_not_block_a_consumer_that_cannot_be_replaced(proj: PythonApp, options: dict[str, Any]) -> None:
+    proj.write(backend=None, task_queues={"celery": options}).start("-c", "1")
+    for _ in range(10):
+        proj.send("add", 1, 2, countdown=600)
+    proj.send("held")
+    proj.noted("held")
+
+
 def test_a_countdown_is_held_once_after_a_lost_connection(proj: PythonApp, proxy: Any) -> None:
     direct = proj.broker
     link = proxy(direct)

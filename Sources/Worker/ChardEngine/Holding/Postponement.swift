@@ -39,7 +39,7 @@ package final class Postponement: EngineComponent {
         let delivery = run.delivery
         let message = run.message
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
-        if !pool.mayMove, endsWellWithinConsumerTimeout(wait, of: delivery) {
+        if !pool.mayMove, endsWellWithinConsumerTimeout(wait, of: delivery), pool.mayKeepCountdown(in: delivery.lane) {
             events.announce(run)
             let number = held.hold(message, eta: eta)
             return keepUntilDue(run, for: wait) { [held] in held.remove(number) }

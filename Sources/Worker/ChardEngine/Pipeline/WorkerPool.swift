@@ -239,6 +239,14 @@ package final class WorkerPool: WorkerComponent {
         return held == 0 ? UInt16(clamping: limit) : UInt16(exactly: limit + held) ?? 0
     }
 
+    /// Whether another countdown may wait in memory without keeping other messages out.
+    func mayKeepCountdown(in lane: Lane) -> Bool {
+        guard !lane.mayReplaceConsumer else { return true }
+        var held = countdowns.withLock { $0[lane.index] } ?? HeldCountdowns()
+        _ = held.add()
+        return !held.crowds(prefetch: Int(lane.window), slots: lane.slots)
+    }
+
     /// Records that a countdown waits in memory, and must not keep other messages out.
     func addCountdown(in lane: Lane) -> HeldCountdowns.Window {
         let window = countdowns.withLock { $0[lane.index, default: HeldCountdowns()].add() }
