@@ -10,7 +10,7 @@ from unittest import mock
 import pytest
 from amqp import Message
 from amqp.exceptions import MessageNacked, RecoverableConnectionError
-from celery import Celery, signals
+from celery import Celery, Task, signals
 from celery.app.trace import build_tracer
 from chard_worker._child import publishing
 from chard_worker._child.producers import TOKEN_HEADER, Recorder, TokenProducer
@@ -135,6 +135,18 @@ def test_a_lost_message_fails_its_sender_and_stops_its_chain(kind, error):
 
     outcome = worker.trace(body, chain=[worker.app.signature("step").set(task_id="step")])
     assert outcome.info.state == "FAILURE" and isinstance(outcome.info.retval, error)
+    assert worker.steps() == ["send job", "confirm"]
+
+
+def test_a_lost_message_fails_a_sender_that_replaces_itself(monkeypatch):
+    monkeypatch.setattr(Task, "replace", caught_throttles._after_confirms(Task.replace))
+    worker = Worker("amqp://broker.invalid", replies=[{"error": "nacked", "text": "cannot send job"}])
+
+    def body(task):
+        worker.send()
+        task.replace(worker.app.signature("other"))
+
+    assert isinstance(worker.trace(body).info.retval, MessageNacked)
     assert worker.steps() == ["send job", "confirm"]
 
 

@@ -36,7 +36,7 @@ def install() -> None:
     trace.build_tracer = build_tracer
     # Each sends a message at once, so the task would run twice.
     Task.retry = _unless_throttled(Task.retry)
-    Task.replace = _unless_throttled(Task.replace)
+    Task.replace = _unless_throttled(_after_confirms(Task.replace))
 
 
 def watch(tracer: Any) -> None:
@@ -87,6 +87,18 @@ def _unless_throttled(method: Callable[..., Any]) -> Callable[..., Any]:
         if options.get("throw", True):
             raise throttled
         return throttled
+
+    return call
+
+
+def _after_confirms(replace: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps `replace`, so that a task which has lost a message fails, as it would when it returns."""
+
+    @functools.wraps(replace)
+    def call(*args: Any, **options: Any) -> Any:
+        if (job := current_job.get()) and job.sends:
+            job.sends.confirm(job)
+        return replace(*args, **options)
 
     return call
 
