@@ -10,6 +10,8 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         var deadline: MonotonicTime
         /// Whether it was sent over a connection before this one.
         var isRepeated = false
+        /// Whether the broker has refused one of several messages that it was among. It is then sent on its own.
+        var isSuspect = false
         /// Called once, on the reactor's thread; nil when the broker has confirmed.
         var done: @Sendable (AMQPError?) -> Void
     }
@@ -159,7 +161,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
                     waiting.removeFirst()
                     continue
                 }
-                guard isBlocked == nil, inFlight.count < Self.window, mayGo(publish.message) else { return }
+                guard isBlocked == nil, inFlight.count < Self.window, mayGo(publish) else { return }
                 if channel.needsReplacement {
                     // Closing the channel would lose the outstanding confirms.
                     guard inFlight.allSatisfy(\.isSettled) else { return }
@@ -191,14 +193,14 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         return true
     }
 
-    private func mayGo(_ message: BrokerMessage) -> Bool {
+    private func mayGo(_ publish: Publish) -> Bool {
         let isAlone = inFlight.last?.isSettled ?? true
-        return isAlone || !isTrying && taken.includes(message)
+        return isAlone || !isTrying && !publish.isSuspect && taken.includes(publish.message)
     }
 
     private func send(_ publish: Publish, on connection: AMQPConnection) throws(AMQPError) {
         let message = publish.message
-        isTrying = !taken.includes(message)
+        isTrying = publish.isSuspect || !taken.includes(message)
         // Only once for each message, for it may have arrived all the same.
         let end = publish.isRepeated ? .distantFuture : MonotonicTime.now.advanced(by: session.options.confirmPatience)
         inFlight.append(InFlight(publish: publish, patienceEnds: end))
@@ -418,7 +420,12 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             return !message.exchange.isEmpty && error.reason.contains("'\(message.exchange)'")
         }
         exchanges.forget()
-        for index in culprits.isEmpty ? Array(inFlight.indices) : culprits where !inFlight[index].isSettled {
+        let suspects = (culprits.isEmpty ? Array(inFlight.indices) : culprits).filter { !inFlight[$0].isSettled }
+        for index in suspects {
+            guard suspects.count == 1 || !culprits.isEmpty else {
+                inFlight[index].publish.isSuspect = true
+                continue
+            }
             inFlight[index].isSettled = true
             inFlight[index].publish.done(error)
         }

@@ -120,6 +120,22 @@ def test_a_message_leaves_at_once_and_reaches_a_queue_or_fails_its_sender(proj: 
     assert isinstance(failed.result, MessageNacked) and "cannot send mail" in str(failed.result)
 
 
+def test_an_invalid_message_loses_no_other(proj: PythonApp) -> None:
+    proj.bare.declare("mail")
+    proj.write("""
+        @app.task(name="newsletter")
+        def newsletter():
+            for number in range(100):
+                # RabbitMQ closes the channel, because this header must be a list.
+                headers = {"CC": "boss@example.com"} if number == 50 else {}
+                app.send_task("mail", [number], queue="mail", headers=headers)
+        """)
+    worker = proj.start("-c", "1")
+    assert ended(proj.send("newsletter")).state == "FAILURE"
+    worker.wait_for_log("could not send 1 of its tasks")
+    assert proj.bare.ready("mail") >= 99
+
+
 def test_messages_are_signed_and_encrypted_whoever_publishes_them(proj: PythonApp, tmp_path: Path) -> None:
     (tmp_path / "keys").write_text("A" * 43 + "=\n")
     proj.write(f"""
