@@ -138,6 +138,14 @@ def test_beat_is_chards_only_with_redis(describe):
     assert manifest["arguments"] == ["beat", "--max-interval=5"] and "runs_celery_beat" not in manifest
 
 
+@pytest.mark.parametrize("command", ["beat", "worker -B"])
+def test_other_settings_do_not_choose_chards_beat(describe, tmp_path, monkeypatch, command):
+    (tmp_path / "queues.yaml").write_text("tasks: {add: {concurrency: 1}}")
+    assert describe(f"{command} --log-format json")["runs_celery_beat"]
+    monkeypatch.setenv("_CHARD_OWN_BEAT", "1")
+    assert "runs_celery_beat" not in describe(command)
+
+
 def test_only_the_beats_of_one_app_share_a_lock(describe):
     lock = describe("beat")["schedule_id"]
     assert describe("worker -B", "app.conf.broker_url = 'amqp://alias.invalid/shop'")["schedule_id"] == lock

@@ -68,6 +68,7 @@ package struct PythonProgram: Sendable {
         environment[DeploymentEnvironment.variable + ConfigKeys.fileSuffix] = nil
         let settings = DeploymentEnvironment.settingsBeforeImport(arguments: arguments, variables: environment)
         environment[PythonTLS.variable] = mode == .export ? nil : PythonTLS.text(settings)
+        environment[PythonBeat.variable] = PythonBeat.text(settings)
         environment[PythonContainer.variable] = PythonContainer.text
 
         var request = SpawnRequest(

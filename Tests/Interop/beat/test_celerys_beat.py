@@ -129,6 +129,16 @@ def test_without_redis_it_runs_and_gets_its_signals(proj: PythonApp) -> None:
     assert beat.wait() == 7
 
 
+def test_only_a_redis_in_the_settings_chooses_chards_beat(redis_proj: PythonApp) -> None:
+    """The Helm chart and the systemd unit always pass a settings file."""
+    proj = redis_proj.write('app.conf.beat_schedule = {"bill": {"task": "pid", "schedule": 1}}', backend=None)
+    for settings in {"tasks": {"pid": {"concurrency": 1}}}, {"result_backend": {"url": proj.broker}}:
+        beat = start_beat(proj.configure(**settings), "alone")
+        beat.wait_for_log("Sending due task", 60)
+        beat.stop()
+        assert ("Celery's own beat" in beat.log()) == ("tasks" in settings)
+
+
 def test_it_runs_without_a_lock_that_redis_denies(redis_proj: PythonApp, redis_broker: PrivateRedis) -> None:
     redis_broker.client.execute_command("ACL", "SETUSER", "default", "resetkeys", "~celery*", "~_kombu*", "~unacked*")
     beat = start_beat(redis_proj.write(SOURCE), "alone")

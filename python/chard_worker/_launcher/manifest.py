@@ -209,7 +209,8 @@ def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_optio
     if not reasons and scheduler not in (None, "celery.beat:PersistentScheduler", "celery.beat.PersistentScheduler"):
         reasons.append(f"the scheduler is {scheduler}")
     has_redis = not translation.settings.get("result_backend", {}).get("url", "rpc").startswith("rpc")
-    if not has_redis and not has_own_settings(own_options):
+    # `PythonBeat.swift` sets the variable if queues.yaml names a result backend or periodic tasks.
+    if not (has_redis or "--no-lock" in own_options or os.environ.get("_CHARD_OWN_BEAT")):
         reasons.append("Chard's beat needs Redis for its lock and the last runs")
     return reasons
 
