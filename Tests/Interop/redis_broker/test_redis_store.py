@@ -119,6 +119,10 @@ def test_tasks_that_were_parked_without_the_store_still_run(redis_proj: PythonAp
     for number in range(20):
         proj.send("limited", number)
     proj.call("quick", "last")
+    # This user could store them, but the worker would ignore them.
+    for words in ["pause", "--task", "quick"], ["flow", "set", "quick", "concurrency: 1"]:
+        done = proj.run(*words)
+        assert done.returncode == 1 and "docs/security/permissions.md" in done.stderr
     eventually(lambda: proj.bare.unacked() == 0, what="the parked tasks")
     earlier.kill_all()
 

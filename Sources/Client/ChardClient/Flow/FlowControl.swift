@@ -18,7 +18,11 @@ public struct FlowControl: Sendable {
     /// - Throws: `CeleryError` without one.
     public init(_ celery: Celery) throws {
         guard let store = celery.holdStore else {
-            throw CeleryError.notRunning("flow control needs Redis; set result_backend.url, or pass -A with your app")
+            let advice =
+                celery.configuration.isStoreInBroker
+                ? "grant the broker's user the permissions in docs/security/permissions.md"
+                : "set result_backend.url, or pass -A with your app"
+            throw CeleryError.notRunning("flow control needs Redis; \(advice)")
         }
         self.celery = celery
         self.store = store

@@ -45,6 +45,7 @@ struct FlowSet: AsyncParsableCommand {
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
+        await celery.checkStore()
         let flow = try FlowControl(celery)
         try await celery.audited("flow-set", task, details: definition) { try await flow.set(task, to: definition) }
         Confirmation.show("Set the rules of \(task). They apply until you run `chard flow reset`.")

@@ -62,6 +62,7 @@ struct PauseCommand: AsyncParsableCommand {
             who: Celery.user
         )
 
+        await celery.checkStore()
         let flow = try FlowControl(celery)
         let redactedPause = pause.redacted(celery.configuration.redaction)
         let details = until.map { "until \($0.iso); \(redactedPause.reason)" } ?? redactedPause.reason
