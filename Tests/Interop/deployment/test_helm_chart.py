@@ -172,6 +172,8 @@ def test_an_apps_tasks_may_finish():
     for name, seconds in {"app": month, "variable": month, "wrapped": month, "limited": 0, "swift": 60}.items():
         assert variables(container(f"worker-{name}", values))["CHARD_WORKER_GRACE_PERIOD"] == str(seconds)
         assert pod(f"worker-{name}", values)["spec"]["terminationGracePeriodSeconds"] == seconds + 20
+        probe = container(f"worker-{name}", values)["livenessProbe"]
+        assert probe.get("terminationGracePeriodSeconds") == (600 if seconds == month else None)
 
 
 @needs_helm

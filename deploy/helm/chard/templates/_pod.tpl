@@ -197,6 +197,10 @@ spec:
         {{- include "chard.probe" (list . "live") | nindent 8 }}
         periodSeconds: 10
         failureThreshold: 6
+        {{- /* A hung worker may never exit, and the kubelet would wait for the pod's whole grace period. */}}
+        {{- if gt (int64 (.grace | default 30)) 600 }}
+        terminationGracePeriodSeconds: 600
+        {{- end }}
       readinessProbe:
         {{- include "chard.probe" (list . "ready") | nindent 8 }}
         periodSeconds: 3
