@@ -96,14 +96,15 @@ extension RedisSocket {
 
 extension RedisSocket.Failure {
     init(_ error: TLSError) {
-        let optOut = "; to skip verification, set ssl_cert_reqs=none in the URL"
+        let optOut = "; to skip verification, set ssl_cert_reqs=none in the URL, or tls.verify to false"
         let advice =
             switch error.cause {
             case .authority: "; set ssl_ca_certs to the CA that signed it, or tls.ca (CHARD_TLS_CA)" + optOut
             case .date: "; renew the server's certificate" + optOut
             case .name:
-                "; use a host name that the certificate lists; to accept any name from the CA in ssl_ca_certs or "
-                    + "tls.ca, set ssl_check_hostname=false in the URL"
+                // An app's URL would not do: a tls block overrides it, and kombu then drops `broker_use_ssl`.
+                "; use a host name that the certificate lists; to accept any name from the CA, set verify_hostname to "
+                    + "false in the connection's tls block, for example with CHARD_BROKER_TLS_VERIFY_HOSTNAME"
             case .refusal: "; check the client certificate (ssl_certfile and ssl_keyfile) or the tls block"
             case .noTLS: "; if the server does not use TLS, use redis:// or remove ssl=true"
             case .other: ""

@@ -77,7 +77,7 @@ def test_a_broker_is_verified_unless_the_user_opts_out(proj: PythonApp, front: F
     # The system's CAs, so that no TLS setting is involved.
     trusting = {"SSL_CERT_FILE": authority.file}
     use(proj, broker_url=unnamed)
-    expect_rejection(proj, f"is not valid for {UNNAMED}", **trusting)
+    expect_rejection(proj, f"is not valid for {UNNAMED}", "CHARD_BROKER_TLS_VERIFY_HOSTNAME", **trusting)
 
     use(proj, broker_url=named)
     worker = proj.start("-c", "1", **trusting)
