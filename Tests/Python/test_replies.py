@@ -4,6 +4,8 @@ import json
 
 import pytest
 from celery import chain
+from celery.app.task import Context
+from chard_worker._gateway.replies import Replies
 from chard_worker._gateway.results import document
 from chard_worker._main.duplicates import Duplicates
 from chard_worker._main.endings import Endings
@@ -77,3 +79,12 @@ def test_without_a_backend_only_the_gateway_gets_states_and_any_result_is_a_succ
     [state] = states(app, GATEWAY_QUEUE)
     stored = json.loads(document(app.backend, "own", state))
     assert (stored["status"], "set" in stored["chard_not_json"], states(app, "caller")) == ("SUCCESS", True, [])
+
+
+def test_without_a_backend_the_gateway_reads_states_although_the_app_accepts_only_pickle(app):
+    app.backend_cls = "disabled"
+    app.conf.accept_content = ["pickle"]
+    replies.install()
+    app.backend.store_result("own", 3, "SUCCESS", request=Context(reply_to=GATEWAY_QUEUE))
+    [(_, text)] = Replies(app).take(None)["states"]
+    assert json.loads(text)["result"] == 3

@@ -5,6 +5,7 @@ from datetime import datetime, timezone
 from typing import Any
 
 from celery import states
+from celery.backends.base import DisabledBackend
 from kombu import Exchange, Queue
 
 from .._common import redis_transport
@@ -57,7 +58,11 @@ class Replies:
     def _connect(self) -> None:
         self._connection = self._app.connection_for_read(heartbeat=30)
         self._connection.ensure_connection(max_retries=0)
-        consumer = self._connection.Consumer([self.queue], prefetch_count=_BATCH_SIZE, accept=self._app.backend.accept)
+        accept = set(self._app.backend.accept)
+        if isinstance(self._app.backend, DisabledBackend):
+            # Such an app has had no reason to accept its default `result_serializer`.
+            accept.add("application/json")
+        consumer = self._connection.Consumer([self.queue], prefetch_count=_BATCH_SIZE, accept=accept)
         consumer.on_message = lambda message: self._arrived.append(message)
         consumer.consume()
 
