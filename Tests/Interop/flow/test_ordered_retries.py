@@ -23,6 +23,7 @@ app.conf.task_routes = (PartitionRouter("book", exchange="ledger", agent="owner"
 @app.task(name="book", bind=True, max_retries=None)
 def book(self, owner, value, until=None, **retry):
     note("try", value, self.request.retries, self.request.delivery_info["routing_key"])
+    note("redelivered", self.request.delivery_info["redelivered"])
     if until and not is_open(until):
         raise self.retry(**retry)
     note("book", value)
@@ -95,6 +96,22 @@ def test_a_retry_keeps_its_position_when_the_broker_takes_its_messages_back(proj
     result.revoke()
     assert booked(proj, 1) == [2]
     assert result.state == "REVOKED"
+
+
+def test_without_redis_no_attempt_runs_into_the_consumer_timeout(proj, services):
+    """The worker reopens its channel between two attempts. Without Redis, a timeout would repeat an attempt."""
+    prepare(proj, task_acks_late=True, backend=None)
+    arguments = {"x-single-active-consumer": True, "x-consumer-timeout": 2000}
+    with closing(pika.BlockingConnection(pika.URLParameters(proj.broker))) as connection:
+        connection.channel().queue_declare("ledger.0", durable=True, arguments=arguments)
+    proj.start("-c", "1", CHARD_MANAGEMENT_URL=services.management)
+    book(proj, 1, until="gate", countdown=0.2)
+    book(proj, 2)
+    eventually(lambda: any(is_redelivered for (is_redelivered,) in proj.notes("redelivered")), what="a new channel")
+    proj.open()
+    assert booked(proj, 2) == [1, 2]
+    tries = [retries for value, retries, _ in proj.notes("try") if value == 1]
+    assert tries == list(range(len(tries)))
 
 
 def test_a_retry_stays_first_when_it_nears_the_delivery_limit(proj):

@@ -164,7 +164,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
             if parts.pool.lanes[index].epoch.load(ordering: .relaxed) == epoch { releases.setAside(1, lane: index) }
             return
         case .drain: parts.broker.returnedCount.add(releasePartitions(), ordering: .relaxed)
-        case .giveBack, .fetch, .answer, .afterCancellations: break
+        case .reopen(let lane, _) where releases.contains(lane.index): return
+        case .giveBack, .reopen, .fetch, .answer, .afterCancellations: break
         }
         losingOnError { () throws(BrokerError) in try consumers.carryOut(request, on: session.connection) }
     }

@@ -31,7 +31,7 @@ struct QueueLimitWatch: WorkerComponent {
         }
     }
 
-    /// Updates the limits of all shared queues. After a failure, the last known limits stay in force.
+    /// Updates the limits of all shared queues and partitions. After a failure, the last known limits stay in force.
     func look() async {
         let lanes = pool.consumed.filter(\.isShared)
         if configuration.broker.isRedis {
@@ -43,7 +43,7 @@ struct QueueLimitWatch: WorkerComponent {
             }
         } else if let lookup {
             do {
-                for lane in lanes { try await look(at: lane, lookup) }
+                for lane in lanes + pool.consumed.filter(\.isPartition) { try await look(at: lane, lookup) }
             } catch {
                 guard !Task.isCancelled else { return }
                 celery.troubles.note("reading the queues' policies", error, isBypassed: true)
@@ -55,7 +55,7 @@ struct QueueLimitWatch: WorkerComponent {
         let name = lane.queue.name
         guard let queue = try await lookup(name) else { return }
         let isRestricted = queue.isRestricted || lane.queue.isRestricted
-        if lane.setRestricted(isRestricted), isRestricted {
+        if lane.isShared, lane.setRestricted(isRestricted), isRestricted {
             logger.info("queue \(name) has a TTL, a maximum length or a single active consumer, so no task is parked")
         }
 

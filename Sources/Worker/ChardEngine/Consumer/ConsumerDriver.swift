@@ -71,6 +71,10 @@ package final class ConsumerDriver {
                 return
             }
             try connection.fetch(from: queue, id: id, channel: lane.channel)
+        case .reopen(let lane, let epoch):
+            guard let connection, !isDraining, lane.epoch.load(ordering: .relaxed) == epoch else { return }
+            close(lane, on: connection)
+            try serve(lane, on: connection)
         case .answer(let body): body()
         case .afterCancellations(let done):
             if let connection {

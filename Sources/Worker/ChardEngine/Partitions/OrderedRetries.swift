@@ -31,15 +31,19 @@ struct OrderedRetries: EngineComponent {
             try queues.declare(turnQueue, like: model)
         }
 
-        // The marker of an earlier attempt stays in the partition until its owner finds the turn queue empty.
-        let hasMarker = run.delivery.isTurn && run.delivery.isCurrent
-        let failures = await celery.publisher.failures(
-            of: hasMarker ? [copy] : [copy, marker],
-            timeout: configuration.broker.publishTimeout
-        )
-        // A full partition needs no marker, because it has other messages to deliver.
-        if let failure = failures.first(where: { $0.index == 0 || $0.error.kind != .rejected }) { throw failure.error }
+        // The marker of an earlier attempt stays in the partition until its owner finds the turn queue empty. That can
+        // have happened only if this worker has lost the channel.
+        try await send(run.delivery.isTurn ? [copy] : [copy, marker], in: lane)
+        if run.delivery.isTurn, !run.delivery.isCurrent { try await send([marker], in: lane) }
         return true
+    }
+
+    private func send(_ messages: [BrokerMessage], in lane: Lane) async throws(BrokerError) {
+        let failures = await celery.publisher.failures(of: messages, timeout: configuration.broker.publishTimeout)
+        for (index, error) in failures {
+            // A full partition needs no marker, because it has other messages to deliver.
+            guard error.kind == .rejected, messages[index].routingKey == lane.queue.name else { throw error }
+        }
     }
 
     private func isAddressed(_ retry: BrokerMessage, to partition: QueueSettings) -> Bool {

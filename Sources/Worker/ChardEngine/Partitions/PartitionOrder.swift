@@ -1,3 +1,4 @@
+import ChardIO
 import Synchronization
 
 /// Starts a serial partition's next task only when no earlier one can run again.
@@ -13,7 +14,7 @@ struct PartitionOrder: EngineComponent {
 
     /// Returns whether a message that has got the partition's slot may go on. If not, its slot has been freed.
     func admit(_ entry: PriorityDispatch.Entry, as delivery: Delivery) async -> Bool {
-        guard !delivery.isOrderedRetry else { return true }
+        guard !delivery.isOrderedRetry else { return admitRetry(entry, as: delivery) }
         // A message in a line was admitted before it joined that line, unless a failed fetch has held it in place.
         if let turn = delivery.turn, turn.key.line != WaitingLines.inPlace { return true }
         guard resources.embedding?.hasOneMessage != true else { return true }
@@ -42,6 +43,23 @@ struct PartitionOrder: EngineComponent {
         case .unavailable:
             runs.lines.holdInPlace(entry, in: lane, for: Self.fetchRetryDelay)
         }
+        runs.release.release(delivery, nil)
+        return false
+    }
+
+    /// Reopens the partition's channel before a retry starts, if the messages behind it have used half of the consumer
+    /// timeout. The broker would otherwise close it during an attempt, and without Redis that attempt would run again,
+    /// or another worker would start the later tasks.
+    private func admitRetry(_ entry: PriorityDispatch.Entry, as delivery: Delivery) -> Bool {
+        let lane = delivery.lane
+        guard !pool.mayMove, let oldest = pool.runners.load(lane: lane.index).oldest else { return true }
+        let age = Duration.nanoseconds(clock.now.nanoseconds(since: oldest))
+        guard age > celery.consumerTimeouts.timeout(of: lane.queue) / 2 else { return true }
+
+        var entry = entry
+        entry.turn = nil
+        runs.lines.holdInPlace(entry, in: lane, for: Self.fetchRetryDelay)
+        broker.submit(.reopen(lane, epoch: delivery.epoch))
         runs.release.release(delivery, nil)
         return false
     }

@@ -12,6 +12,8 @@ package final class ConsumerHandle: Sendable {
         case giveBack(lane: Int, epoch: Int, tag: UInt64)
         /// Hand a partition over when its running task has ended.
         case release(Lane)
+        /// Close the queue's channel and consume again, unless that channel has closed already.
+        case reopen(Lane, epoch: Int)
         /// Update the queue's consumer, because its ``QueueFacts`` may have changed. This is the only way to start,
         /// change or cancel a consumer.
         case adjust(Lane)
