@@ -15,6 +15,14 @@ package final class AMQPPublisher: Sendable {
     final class SharedInbox: Sendable {
         let requests = Mutex<[AMQPPublisherLoop.Request]>([])
         let isStopped = Atomic<Bool>(false)
+        let blocking = Mutex<(isBlocked: Bool, handler: (@Sendable (Bool) -> Void)?)>((false, nil))
+
+        func setBlocked(_ isBlocked: Bool) {
+            blocking.withLock { blocking in
+                blocking.isBlocked = isBlocked
+                blocking.handler?(isBlocked)
+            }
+        }
     }
 
     /// Starts the thread; it connects when the first call comes.
@@ -36,6 +44,14 @@ package final class AMQPPublisher: Sendable {
     }
 
     deinit { stop() }
+
+    /// Sets the handler that learns whether the broker has blocked the connection. It is also called at once.
+    package func onBlocking(_ handler: @escaping @Sendable (_ isBlocked: Bool) -> Void) {
+        shared.blocking.withLock { blocking in
+            blocking.handler = handler
+            handler(blocking.isBlocked)
+        }
+    }
 
     /// Publishes one message.
     ///

@@ -335,9 +335,11 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             noteReturn(message)
         case .blocked(let reason):
             isBlocked = reason
+            inbox.setBlocked(true)
             logger.warning("the broker has blocked publishing: \(reason); messages will wait until it is unblocked")
         case .unblocked:
             isBlocked = nil
+            inbox.setBlocked(false)
             logger.info("the broker has unblocked publishing")
         case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
@@ -347,7 +349,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         }
     }
 
-    func sessionDidLose(_ error: AMQPError) { lastError = error }
+    func sessionDidLose(_ error: AMQPError) {
+        lastError = error
+        inbox.setBlocked(false)
+    }
 
     func sessionCannotConnect(_ error: AMQPError) {
         lastError = error

@@ -16,6 +16,10 @@ package protocol BrokerClient: QueueCalls {
     /// Makes a reader, which holds the messages that it takes until it is closed. A client has one reader at a time.
     func reader() -> any QueueReader
 
+    /// Sets the handler that learns whether the broker blocks this client's messages. It is also called at once, and must
+    /// not call the client.
+    func onBlocking(_ handler: @escaping @Sendable (_ isBlocked: Bool) -> Void)
+
     /// Closes the connection. Calls in progress throw.
     func stop()
 }
@@ -68,6 +72,8 @@ extension QueueCalls {
 }
 
 extension BrokerClient {
+    package func onBlocking(_ handler: @escaping @Sendable (_ isBlocked: Bool) -> Void) { handler(false) }
+
     /// Waits for all confirms, and throws the first error.
     package func publish(_ messages: [BrokerMessage], timeout: Duration = .seconds(10)) async throws(BrokerError) {
         if let failure = await failures(of: messages, timeout: timeout).first { throw failure.error }

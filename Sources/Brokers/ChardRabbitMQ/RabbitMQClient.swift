@@ -30,6 +30,8 @@ final class RabbitMQClient: BrokerClient {
 
     func reader() -> any QueueReader { Reader(publisher) }
 
+    func onBlocking(_ handler: @escaping @Sendable (Bool) -> Void) { publisher.onBlocking(handler) }
+
     func stop() { publisher.stop() }
 }
 

@@ -7,6 +7,7 @@ import pytest
 from amqp.exceptions import MessageNacked
 from support.proxy import FaultProxy
 from support.python_apps import WAIT, PythonApp, ended
+from support.services import Services
 from support.signers import Signer
 from support.waiting import eventually, stays
 
@@ -118,6 +119,28 @@ def test_a_message_leaves_at_once_and_reaches_a_queue_or_fails_its_sender(proj: 
 
     failed = ended(proj.send("overfill"))
     assert isinstance(failed.result, MessageNacked) and "cannot send mail" in str(failed.result)
+
+
+@pytest.mark.parametrize("acks_late", [False, True])
+def test_the_worker_drains_its_queue_during_an_alarm(
+    alone: None, proj: PythonApp, services: Services, acks_late: bool
+) -> None:
+    source = """
+@app.task(name="order")
+def order(number):
+    mail.delay(number)
+    note("order", number)
+"""
+    proj.write(TASKS + source, task_acks_late=acks_late)
+    results = [proj.send("order", number) for number in range(50)]
+    eventually(lambda: proj.bare.ready("celery") == 50, what="the backlog")
+    with services.alarm("memory"):
+        proj.start("-c", "2", "-Q", "celery")
+        proj.noted("order", 50)
+        assert results[-1].state == "PENDING"
+    for result in results:
+        result.get(timeout=WAIT)
+    assert proj.bare.ready("mail") == 50
 
 
 def test_an_invalid_message_loses_no_other(proj: PythonApp) -> None:

@@ -49,6 +49,9 @@ final class PythonCalls: Sendable {
     /// Why the task was stopped, if another worker has taken over its session.
     var takeover: SharedStateError? { state.withLock { $0.takeover } }
 
+    /// What the task's own code has sent, if anything.
+    var sends: PythonSends? { state.withLock { $0.sends } }
+
     /// Handles one call without blocking. Calls that only report something get no reply.
     func handle(_ call: CeleryValue, attachments: [[UInt8]], reply: @escaping Reply) {
         let id = call["id"]?.intValue ?? 0
@@ -187,9 +190,7 @@ final class PythonCalls: Sendable {
     /// Starts publishing a message that the task's own code has sent.
     private func send(_ call: CeleryValue, attachments: [[UInt8]]) {
         let sends = state.withLock { state in
-            let sends =
-                state.sends
-                ?? PythonSends(PythonSends.WorkerTransport(resources: publisher.resources, run: context.run))
+            let sends = state.sends ?? publisher.makeSends(for: context.run)
             state.sends = sends
             return sends
         }
@@ -204,7 +205,7 @@ final class PythonCalls: Sendable {
     private func confirmSends() async throws -> CeleryValue {
         pauseTimeLimits()
         defer { resumeTimeLimits() }
-        try await state.withLock { $0.sends }?.confirm()
+        try await sends?.confirm()
         return .null
     }
 

@@ -1,6 +1,8 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardIO
 import ChardPython
+import Synchronization
 
 /// Hands a task to a child of the ``PythonPool``, and serves its calls while it runs.
 final class PythonPoolExecutor: PythonExecutor {
@@ -66,6 +68,9 @@ final class PythonPoolExecutor: PythonExecutor {
 
         let calls = job.endCalls()
         recordEnd(of: job, after: completion)
+        if let sends = calls?.sends, !sends.isDone, case .reported = completion {
+            await waitForConfirms(of: sends, after: taskRun)
+        }
         return taskExit(of: job, after: completion, calls: calls)
     }
 
@@ -124,6 +129,25 @@ final class PythonPoolExecutor: PythonExecutor {
         // An async task has a limit of its own. Partitions and leases depend on the slot, so they keep it.
         guard !taskRun.delivery.lane.isPartition, taskRun.delivery.hold == nil else { return }
         services.runs.lendSlotUnlessSettled(of: taskRun)
+    }
+
+    /// Delays the settlement of a task whose child has not waited for its confirms. Other tasks use its slot, and its
+    /// place in the prefetch, meanwhile.
+    @inline(never)
+    private func waitForConfirms(of sends: PythonSends, after taskRun: TaskRun) async {
+        // The child runs other tasks now, so nothing that stops this task may reach it.
+        taskRun.attach(nil)
+        let elapsed = taskRun.elapsed(at: .now)
+        taskRun.pause()
+        defer { taskRun.resume(elapsed: elapsed) }
+
+        let lane = taskRun.delivery.lane
+        let freesSlot = !lane.isPartition && taskRun.delivery.hold == nil
+        let keptCount = freesSlot && taskRun.known.rules.delivery == .atLeastOnce ? 1 : 0
+        if freesSlot, !taskRun.state.withLock(\.hasLentSlot) { services.runs.lendSlotUnlessSettled(of: taskRun) }
+        workerPool.changeKeptCount(by: keptCount, in: lane)
+        await workerPool.runners.uncancelled { await sends.waitUntilDone() }
+        workerPool.changeKeptCount(by: -keptCount, in: lane)
     }
 
     /// Undoes the count of `recordBeginning`. A lent slot is taken back when the run is settled.

@@ -38,26 +38,32 @@ final class PythonSends: Sendable {
         }
     }
 
-    private typealias Waiter = CheckedContinuation<Void, Never>
-
     private struct State {
         var queued: [PythonPublisher.Message] = []
         var isPublishing = false
         /// Why the first message was lost, if any was.
         var failure: (any Error)?
-        var waiters: [Waiter] = []
     }
 
     /// How many nacks a message may get. A full queue may be one that only this worker can empty.
     private static let maxNacks = 4
 
     private let transport: any Transport
+    private let backlog: SendBacklog
+    private let changes = ChangeSignal()
     private let state = Mutex(State())
 
-    init(_ transport: any Transport) { self.transport = transport }
+    init(_ transport: any Transport, backlog: SendBacklog) {
+        self.transport = transport
+        self.backlog = backlog
+    }
+
+    /// Whether every message is confirmed or lost.
+    var isDone: Bool { state.withLock { !$0.isPublishing } }
 
     /// Starts publishing a message, and returns at once.
     func add(_ message: PythonPublisher.Message) {
+        backlog.add(bytes: message.size)
         let wasPublishing = state.withLock { state in
             state.queued.append(message)
             return exchange(&state.isPublishing, with: true)
@@ -68,31 +74,27 @@ final class PythonSends: Sendable {
     /// Records that a message is lost, so that `confirm` throws.
     func fail(_ error: any Error) { state.withLock { $0.failure = $0.failure ?? error } }
 
-    /// Waits until no message lacks a confirm, also through an outage.
+    /// Waits until no message lacks a confirm, also through an outage. See ``SendBacklog`` for the exception.
     ///
     /// - Throws: Why the first lost message was lost.
     func confirm() async throws {
-        await withCheckedContinuation { (waiter: Waiter) in
-            let mustWait = state.withLock { state in
-                if state.isPublishing { state.waiters.append(waiter) }
-                return state.isPublishing
-            }
-            if !mustWait { waiter.resume() }
-        }
+        await backlog.wait(on: changes) { isDone }
         if let failure = state.withLock({ $0.failure }) { throw failure }
     }
 
+    /// Waits until every message is confirmed or lost, also through an alarm.
+    func waitUntilDone() async { await changes.wait { isDone } }
+
     private func publishQueued() async {
         while true {
-            let (batch, waiters) = state.withLock { state -> ([PythonPublisher.Message], [Waiter]) in
-                let batch = exchange(&state.queued, with: [])
-                state.isPublishing = !batch.isEmpty
-                return (batch, batch.isEmpty ? exchange(&state.waiters, with: []) : [])
+            let batch = state.withLock { state in
+                state.isPublishing = !state.queued.isEmpty
+                return exchange(&state.queued, with: [])
             }
-            for waiter in waiters { waiter.resume() }
-            guard !batch.isEmpty else { return }
+            guard !batch.isEmpty else { return changes.notify() }
 
             let losses = await publish(batch)
+            backlog.remove(bytes: batch.reduce(0) { $0 + $1.size })
             if let first = losses.first {
                 fail(first)
                 transport.noteLoss(of: losses.count, first: first)

@@ -55,7 +55,7 @@ struct PythonSendsTests {
 
     /// Sends one message, and the others while its confirm is outstanding.
     private func send(to queues: [String], with broker: ScriptedBroker) async throws -> PythonSends {
-        let sends = PythonSends(broker)
+        let sends = PythonSends(broker, backlog: SendBacklog())
         sends.add(try message(to: "first"))
         _ = try await broker.batches.wait(for: 1)
         for queue in queues { sends.add(try message(to: queue)) }
@@ -79,6 +79,24 @@ struct PythonSendsTests {
         #expect(ids[2] == [ids[1][0], ids[1][2]])
         let header = RawHeaders(ofProperties: broker.batches.values[2][0].properties).text(TaskMessage.tokenHeader)
         #expect(MessageToken(text: header)?.isRepeat == true)
+    }
+
+    @Test func anAlarmReleasesChildrenOnlyWhileTheBacklogIsSmall() async throws {
+        let broker = ScriptedBroker()
+        let backlog = SendBacklog(maxBytes: try message(to: "a").size)
+        let sends = PythonSends(broker, backlog: backlog)
+        sends.add(try message(to: "a"))
+        #expect(!backlog.releasesChildren)
+        async let confirmation: Void = sends.confirm()
+        backlog.setBlocked(true)
+        try await confirmation
+        #expect(!sends.isDone)
+
+        sends.add(try message(to: "b"))
+        #expect(!backlog.releasesChildren)
+        broker.confirms.open()
+        await sends.waitUntilDone()
+        #expect(backlog.releasesChildren)
     }
 
     @Test func aMissingQueueIsDeclaredOnceForAllItsMessages() async throws {
