@@ -183,6 +183,8 @@ package final class Revocations: Sendable {
 
     /// Adds tasks that have just been revoked.
     private func addRevoked(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp] = []) {
+        // As in Celery, only a new revocation makes a running worker forget the expired ones.
+        if !ids.isEmpty { state.withLock { $0.ids.purge(now: WallClock.seconds) } }
         add(ids, stamps, pending: ids.filter { TaskID.isNeverReused($0.id) })
     }
 
@@ -191,7 +193,6 @@ package final class Revocations: Sendable {
             for entry in pending { state.pending.insert(entry.id, at: entry.time) }
             for entry in ids { state.ids.insert(entry.id, at: entry.time) }
             for stamp in stamps { state.stamps.insert(stamp) }
-            state.ids.purge(now: WallClock.seconds)
             return state.ids.isEmpty && state.stamps.isEmpty && state.kept.isEmpty && state.pending.isEmpty
         }
         hasAny.store(!isEmpty, ordering: .relaxed)
