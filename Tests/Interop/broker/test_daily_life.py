@@ -109,8 +109,10 @@ def test_revoked_tasks_do_not_run(start: Start, client: Callable[..., Celery], t
     assert not file.exists()
 
 
-def test_results_come_back_by_rpc(start: Start, client: Callable[..., Celery]) -> None:
-    start(backend="rpc://")
+def test_results_come_back_by_rpc(worker: Start, vhost: str, kind: str, client: Callable[..., Celery]) -> None:
+    # Fairness needs Redis, so the worker would not start with it.
+    queues = {name: {key: value for key, value in queue.items() if key != "fair"} for name, queue in QUEUES.items()}
+    worker({name: {**queue, "type": kind} for name, queue in queues.items()}, broker=vhost, backend="rpc://")
     app = client(backend="rpc://")
     results = [app.send_task("examples.add", (number, 1), queue="inference") for number in range(20)]
     assert [result.get(timeout=WAIT) for result in results] == list(range(1, 21))

@@ -29,21 +29,30 @@ package struct StoreCheck: Sendable {
     /// What needs Redis, as the subject of an error message. Nil if nothing does.
     private var subject: String? {
         if celery.configuration.signing?.mode == .strict { return "the replay checks of signing.mode strict" }
-        let names = celery.registry.all.filter(needsStore).map(\.name).sorted()
+        let tasks = celery.registry.all.map { (name: $0.name, rules: rulesThatNeedStore(of: $0)) }
+        let names = tasks.filter { !$0.rules.isEmpty }.map(\.name).sorted()
         guard !names.isEmpty else { return nil }
+        let rules = Set(tasks.flatMap(\.rules)).sorted().joined(separator: ", ")
         let others = names.count > Self.maxNames ? " and \(names.count - Self.maxNames) more" : ""
-        return "the rules (concurrency, unique, debounce, throttle, fair, leased or a cluster-wide rate limit) of "
-            + names.prefix(Self.maxNames).joined(separator: ", ") + others
+        return "the rules (\(rules)) of " + names.prefix(Self.maxNames).joined(separator: ", ") + others
     }
 
-    private func needsStore(_ task: RegisteredTask) -> Bool {
+    /// The names of those rules, in any consumed queue.
+    private func rulesThatNeedStore(of task: RegisteredTask) -> [String] {
         let settings = celery.configuration.catalogue.settings(forTask: task.name)
-        return celery.configuration.allConsumedQueues.contains { queue in
+        return celery.configuration.allConsumedQueues.flatMap { queue in
             let rules = TaskRules(queue: queue, task: task, settings: settings)
-            // A Swift type cannot know its worker's servers, so its own `leased` applies only where there is a Redis.
-            let isLeased = rules.isLeased && (rules.isPython || settings?.leased == true)
-            let hasSharedRate = rules.rateLimit != nil && rules.rateLimitScope == .cluster
-            return rules.flow != nil || isLeased || hasSharedRate
+            let isSet: [String: Bool] = [
+                "concurrency": rules.flow?.concurrency != nil,
+                "unique": rules.flow?.unique != nil,
+                "debounce": rules.flow?.debounce != nil,
+                "throttle": rules.flow?.throttle != nil,
+                "fair": rules.flow?.fair != nil,
+                // A Swift type cannot know its worker's servers, so its own `leased` applies only with a Redis.
+                "leased": rules.isLeased && (rules.isPython || settings?.leased == true),
+                "rate_limit_scope": rules.rateLimit != nil && rules.rateLimitScope == .cluster,
+            ]
+            return isSet.filter(\.value).map(\.key)
         }
     }
 }
