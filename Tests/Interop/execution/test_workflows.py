@@ -8,7 +8,7 @@ import pytest
 from celery import chain, chord, group
 from celery.exceptions import ChordError
 
-from support.canvases import TIMED_OUT, Canvases, Failed, outcome, states
+from support.canvases import TIMED_OUT, Canvases, Failed, have_same_states, outcome, states
 from support.load import SEED
 from support.waiting import eventually
 
@@ -230,14 +230,15 @@ def test_random_canvases_end_as_on_a_python_worker(worker, new_queue, bare, make
     for number, (works, results) in enumerate(zip(made, sent)):
         ends = [outcome(result, 0.4) for result in results]
         hangs = ends[0] == ends[1] == TIMED_OUT and all("PENDING" in states(result) for result in results)
-        if ends[0] != ends[1] or ends[0] == TIMED_OUT and not hangs:        # a busy client is late
+        hangs_in_celery = ends[1] == TIMED_OUT != ends[0] and isinstance(ends[0], Failed) and "PENDING" in states(results[1])
+        if ends[0] != ends[1] and not hangs_in_celery or ends[0] == TIMED_OUT and not hangs:        # a busy client is late
             ends = [outcome(result, 25) for result in results]
         # Of several failures the client raises the one that it hears of first; the states must agree all the same.
         if ends[0] != ends[1] and not all(isinstance(end, Failed) for end in ends):
             differences.append((SEED * 1000 + number, works[0], *ends))
             continue
         try:
-            eventually(lambda: states(results[0]) == states(results[1]), 60)
+            eventually(lambda: have_same_states(*results), 60)
         except AssertionError:
             differences.append((SEED * 1000 + number, works[0], *map(states, results)))
     python.kill()                                              # its orderly end takes seconds and is not the point

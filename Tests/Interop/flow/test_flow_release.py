@@ -161,7 +161,7 @@ def test_parked_tasks_that_never_run_pass_the_slot_on(site):
     eventually(lambda: site.parked() + expired.ready() == 6, WAIT, what="the parked tasks")
     site.revoke(*(result.id for result in revoked))
     pause = site.chard("pause", "--where", "customer=42").split()[0]
-    worker.wait_for_log("customer=42", WAIT)
+    worker.wait_for_log(f"customer=*** (ID {pause})", WAIT)
     eventually(lambda: time.monotonic() > expiry, what="the expiry")
     site.open()
     assert last.get(timeout=WAIT) == "last"
@@ -411,7 +411,7 @@ def test_purge_deletes_parked_tasks(site):
 @pytest.mark.parametrize("queue", ["q", "unlisted"])
 def test_the_tasks_that_a_pause_holds_are_counted_and_dropped(site, queue):
     pause = site.configure().chard("pause", "--where", "bulk=True").split()[0]
-    site.start("-Q", queue).wait_for_log("bulk=True", WAIT)
+    site.start("-Q", queue).wait_for_log(f"bulk=*** (ID {pause})", WAIT)
     for _ in range(5):
         site.send("plain", "dropped", kwargs={"bulk": True}, queue=queue)
     eventually(lambda: site.parked(queue) == 5, WAIT, what="the parked tasks")

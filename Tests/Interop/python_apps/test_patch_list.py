@@ -34,7 +34,7 @@ for wrap in proxy, lambda function: functools.wraps(function)(opaque(function)),
         module, _, path = entry.path.partition("/")[0].partition(":")
         *owners, name = path.split(".")
         owner = functools.reduce(getattr, owners, importlib.import_module(module))
-        if inspect.isfunction(function := getattr(owner, name)):
+        if inspect.isfunction(function := getattr(owner, name, None)):
             setattr(owner, name, wrap(function))
     patches.verify(entries)
 assert not events

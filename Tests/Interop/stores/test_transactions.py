@@ -193,7 +193,7 @@ def test_a_waiting_task_follows_its_tenant_from_a_server_that_is_switched_off(ba
 
 
 @pytest.mark.faults
-def test_ordered_tasks_for_a_dead_shard_block_their_partition_only_once(bank, services):
+def test_an_ordered_task_for_a_dead_shard_keeps_its_position(bank, services):
     exchange = f"ledger-{uuid.uuid4().hex[:8]}"
     bank.shards["patience"] = 3
     bank.start_worker(partitions={"count": 1, "exchange": exchange, "agent": "tenant", "key_prefix": exchange})
@@ -201,9 +201,12 @@ def test_ordered_tasks_for_a_dead_shard_block_their_partition_only_once(bank, se
     partition = Queue(f"{exchange}.0", routing_key=f"{exchange}.0", no_declare=True)
     services("kill", "postgres1")
     try:
-        # With its own patience for each, they would take 150 s.
-        for _ in range(50):
-            bank.send("audit", 1, queue=partition)
-        assert bank.send("audit", 10_001, queue=partition).get(timeout=WAIT)["tenants"] == [10_001]
+        waiting = bank.send("audit", 1, queue=partition)
+        behind = bank.send("audit", 10_001, queue=partition)
+        eventually(lambda: waiting.state == "RETRY", WAIT, what="the wait for the shard")
+        assert bank.send("audit", 10_001).get(timeout=WAIT)["tenants"] == [10_001]
+        assert behind.state == "PENDING"
     finally:
         services("start", "postgres1")
+    assert behind.get(timeout=WAIT)["tenants"] == [10_001]
+    assert waiting.state == "SUCCESS"

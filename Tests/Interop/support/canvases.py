@@ -100,16 +100,35 @@ def outcome(result, timeout):
         return Failed((type(error).__name__, UUID.sub("ID", str(error))))
 
 
-def states(result, seen=None):
+def states(result):
     """The state of every task that the client knows of, in the order of the canvas."""
+    return [task.state for task in tasks(result)]
+
+
+def have_same_states(chards, celerys):
+    """Chard also fails a group's members that follow a failure, for which Celery's caller would wait for ever."""
+    in_groups = members(chards)
+    pairs = [(task.id, task.state, state) for task, state in zip(tasks(chards), states(celerys), strict=True)]
+    return all(own == other or (id in in_groups and (own, other) == ("FAILURE", "PENDING")) for id, own, other in pairs)
+
+
+def tasks(result, seen=None):
     seen = seen if seen is not None else set()
     if result is None or result.id in seen:
         return []
     seen.add(result.id)
-    found = states(result.parent, seen)
+    found = tasks(result.parent, seen)
     if isinstance(result, GroupResult):
         for child in result.results:
-            found += states(child, seen)
+            found += tasks(child, seen)
     elif isinstance(result, AsyncResult):
-        found.append(result.state)
+        found.append(result)
     return found
+
+
+def members(result):
+    """The IDs of the tasks whose results make up a group's result, anywhere in a canvas."""
+    if result is None:
+        return set()
+    children = result.results if isinstance(result, GroupResult) else []
+    return members(result.parent).union({child.id for child in children}, *map(members, children))

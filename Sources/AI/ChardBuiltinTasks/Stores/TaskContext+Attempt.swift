@@ -42,7 +42,7 @@ extension TaskContext {
                 }
                 // Slow is not dead, and a task that cannot leave its slot would fail.
                 var left = ContinuousClock.now.duration(to: now + (outage.mayBeSlow && !mayLeave ? times.most : times.usual))
-                // Patience counts from the start of an outage, so that ordered tasks do not each block their partition.
+                // Patience counts from the start of an outage, so that not every task keeps its slot for that long.
                 if mayLeave, let known = error as? ServerOutage {
                     left = min(left, availability.patience - known.duration)
                 }

@@ -102,6 +102,12 @@ ROWS = {
         Allowed(ENDINGS, INVALID, FAILURE_STORED),
         Allowed(ENDINGS, ["unknown task"], ["+ main errback"]),
     ],
+    "A task raises `Reject`, and its message is not requeued": [
+        Allowed(ENDINGS, ["requeue"], [*FAILURE_STORED, "+ child errback"], PREFORK),
+        Allowed(ENDINGS, ["requeue"], [*FAILURE_STORED, "+ main errback"], WITHOUT_CHILDREN),
+        Allowed(ENDINGS, ["reject", "late reject"], [*FAILURE_STORED, "+ child errback"], PREFORK, OLDEST),
+        Allowed(ENDINGS, ["reject", "late reject"], [*FAILURE_STORED, "+ main errback"], WITHOUT_CHILDREN, OLDEST),
+    ],
     "A child crashes, or a task calls `sys.exit()`": [
         Allowed(ENDINGS, ["crash", "late crash", "sys.exit"], FAILURE_HANDLERS, PREFORK),
         Allowed(ENDINGS, ["sys.exit"], FAILED, ("threads", "gevent")),
