@@ -7,7 +7,6 @@ from contextlib import closing
 
 import pika
 import pytest
-
 from support.services import ROOT
 from support.waiting import eventually
 

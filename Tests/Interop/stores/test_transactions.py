@@ -197,7 +197,7 @@ def test_an_ordered_task_for_a_dead_shard_keeps_its_position(bank, services):
     exchange = f"ledger-{uuid.uuid4().hex[:8]}"
     bank.shards["patience"] = 3
     bank.start_worker(partitions={"count": 1, "exchange": exchange, "agent": "tenant", "key_prefix": exchange})
-    bank.open(10_001)
+    bank.open(1, 10_001)
     partition = Queue(f"{exchange}.0", routing_key=f"{exchange}.0", no_declare=True)
     services("kill", "postgres1")
     try:
