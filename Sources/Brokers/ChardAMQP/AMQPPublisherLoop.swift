@@ -340,6 +340,11 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         case .unblocked:
             isBlocked = nil
             inbox.setBlocked(false)
+            // The broker could not confirm during the alarm. Sending its messages again would double them.
+            let end = MonotonicTime.now.advanced(by: session.options.confirmPatience)
+            for index in inFlight.indices where inFlight[index].patienceEnds < end {
+                inFlight[index].patienceEnds = end
+            }
             logger.info("the broker has unblocked publishing")
         case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
