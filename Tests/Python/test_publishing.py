@@ -150,6 +150,13 @@ def test_a_lost_message_fails_a_sender_that_replaces_itself(monkeypatch):
     assert worker.steps() == ["send job", "confirm"]
 
 
+def test_during_an_alarm_a_task_sends_by_itself():
+    worker = Worker("amqp://broker.invalid", replies=[{"value": "blocked"}])
+    worker.send("x" * (1 << 20))
+    worker.send()
+    assert (worker.steps(), worker.direct) == (["send job", "confirm"], [False])
+
+
 def test_a_task_waits_only_when_much_is_unconfirmed():
     worker = Worker("amqp://broker.invalid")
     for _ in range(4):

@@ -44,21 +44,21 @@ package enum PythonFrame {
         /// This signal is meant for the task. Only for a process that runs one task at a time.
         case signal(Int32)
 
-        package var flags: UInt8 {
+        package var flags: UInt16 {
             switch self {
             case .softLimit: 1
             case .stop: 2
             case .recycle: 3
-            case .signal(let number): 128 | UInt8(truncatingIfNeeded: number)
+            case .signal(let number): 128 | UInt16(truncatingIfNeeded: number)
             }
         }
     }
 
     /// The flags of a `run` order.
     package struct Flags: OptionSet {
-        package let rawValue: UInt8
+        package let rawValue: UInt16
 
-        package init(rawValue: UInt8) { self.rawValue = rawValue }
+        package init(rawValue: UInt16) { self.rawValue = rawValue }
 
         /// The child may leave storing a plain success to the worker.
         package static let mayHandOver = Flags(rawValue: 1)
@@ -74,23 +74,25 @@ package enum PythonFrame {
         package static let mayRepeat = Flags(rawValue: 64)
         /// After `Throttled`, the worker keeps the message, so the child must not send a retry.
         package static let waitsInPlace = Flags(rawValue: 128)
+        /// RabbitMQ has an alarm, so the child sends the task's own messages without waiting for confirms.
+        package static let brokerIsBlocked = Flags(rawValue: 256)
     }
 
-    /// The positions of the fields in an order's header. Numbers have four bytes.
+    /// The positions of the fields in an order's header. The flags have two bytes, and numbers four.
     private enum Offset {
         static let length = 0
         static let kind = 4
         static let job = 5
         static let flags = 9
-        static let jsonLength = 10
-        static let json = 14
+        static let jsonLength = 11
+        static let json = 15
     }
 
     /// Encodes an order. `json` appends its JSON text to the frame.
     package static func order(
         _ kind: Order,
         job: UInt32,
-        flags: UInt8 = 0,
+        flags: UInt16 = 0,
         body: ArraySlice<UInt8> = [],
         json: (inout [UInt8]) -> Void = { _ in }
     ) -> [UInt8] {
@@ -105,7 +107,8 @@ package enum PythonFrame {
         set(frame.count - Offset.kind, at: Offset.length, in: &frame)
         frame[Offset.kind] = kind.rawValue
         set(Int(job), at: Offset.job, in: &frame)
-        frame[Offset.flags] = flags
+        frame[Offset.flags] = UInt8(flags >> 8)
+        frame[Offset.flags + 1] = UInt8(truncatingIfNeeded: flags)
         return frame
     }
 

@@ -135,12 +135,13 @@ def order(number):
     results = [proj.send("order", number) for number in range(50)]
     eventually(lambda: proj.bare.ready("celery") == 50, what="the backlog")
     with services.alarm("memory"):
-        proj.start("-c", "2", "-Q", "celery")
-        proj.noted("order", 50)
-        assert results[-1].state == "PENDING"
-    for result in results:
-        result.get(timeout=WAIT)
-    assert proj.bare.ready("mail") == 50
+        proj.start("-c", "1", "-Q", "celery")
+        for result in results[1:]:
+            result.get(timeout=WAIT)
+        # Its message has met the alarm, and waits in the worker.
+        assert results[0].state == "PENDING"
+    results[0].get(timeout=WAIT)
+    eventually(lambda: proj.bare.ready("mail") == 50, what="all messages")
 
 
 def test_an_invalid_message_loses_no_other(proj: PythonApp) -> None:

@@ -30,7 +30,7 @@ def word(number):
 
 def frame(kind, job=1, flags=0, value=None, body=b""):
     text = b"" if value is None else kombu_json.dumps(value).encode()
-    rest = bytes([kind]) + word(job) + bytes([flags]) + word(len(text)) + text + body
+    rest = bytes([kind]) + word(job) + flags.to_bytes(2, "big") + word(len(text)) + text + body
     return word(len(rest)) + rest
 
 

@@ -105,6 +105,7 @@ class Executor:
             waits.hide(request)
 
         job.waits_in_place = bool(flags & channel.WAITS_IN_PLACE)
+        job.is_broker_blocked = bool(flags & channel.BROKER_IS_BLOCKED)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:

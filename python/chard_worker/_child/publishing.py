@@ -7,7 +7,8 @@ runs its task once. `PythonPublisher.swift` is the other side.
 * What the task's own code sends to RabbitMQ waits only before the task's outcome is stored. See `sends.py`.
 * What the worker cannot send to RabbitMQ, such as a message for another broker, is confirmed by kombu, with a token.
 
-On Redis, kombu sends the last two kinds unchanged, because it waits for each reply.
+On Redis, kombu sends the last two kinds unchanged, because it waits for each reply. It also does so during a RabbitMQ
+alarm, which would never end if every child waited for a confirm.
 """
 
 import contextlib
@@ -67,7 +68,7 @@ def install(app: Any) -> None:
                 original(recorder, *args, **{**options, "retry": False})
                 with contextlib.suppress(_Undeclarable):
                     return _send(job, recorder, options.get("exchange"))
-        elif not options.keys() >= _CELERYS_OPTIONS:
+        elif not options.keys() >= _CELERYS_OPTIONS or (job and job.is_broker_blocked):
             return original(producer, *args, **options)
         elif job and not is_redis and sends.may_send(job) and _worker_can_replace(producer, own_connection()):
             recorder = ConnectedRecorder(producer)

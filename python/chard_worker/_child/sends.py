@@ -66,6 +66,7 @@ class Sends:
         sent = self._sent_bytes
         if sent > self._confirmed_bytes:
             reply = job.pool.call(job, {"id": next(call_ids), "name": "confirm"})
+            job.is_broker_blocked |= reply.get("value") == "blocked"
             self._reply = reply if reply.get("error") else self._reply
             self._confirmed_bytes = max(self._confirmed_bytes, sent)
 

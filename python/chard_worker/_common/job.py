@@ -45,6 +45,8 @@ class Job:
     has_next_step = False
     #: The `Sends` of the tasks that its code has sent through the worker, if there are any.
     sends: Any = None
+    #: Whether RabbitMQ has an alarm, during which it confirms nothing.
+    is_broker_blocked = False
     #: Whether the worker may store a plain success, and that result as JSON.
     may_hand_over = False
     result = b""

@@ -46,6 +46,7 @@ BACKEND_IS_BROKER = 16
 REPORTS_START = 32
 MAY_REPEAT = 64
 WAITS_IN_PLACE = 128
+BROKER_IS_BLOCKED = 256
 # The kinds of `End`.
 SUCCEEDED = 1
 FAILED = 2
@@ -73,7 +74,7 @@ _CALL = 3
 _SIGNALLED = 4
 _FINISHED = 5
 _OUTCOME = 6
-_ORDER = struct.Struct(">IBIBI")
+_ORDER = struct.Struct(">IBIHI")
 _REPORT = struct.Struct(">IBI")
 _END_HEAD = struct.Struct(">IBIBBII")
 _LENGTH = struct.Struct(">I")

@@ -11,7 +11,7 @@ from typing import Any
 
 _CALL = struct.Struct(">IBII")
 _CALL_KIND = 3
-_REPLY = struct.Struct(">IBIBI")
+_REPLY = struct.Struct(">IBIHI")
 #: A `timeval` of 0.1 s.
 _READ_TIMEOUT = struct.pack("ll", 0, 100_000)
 

@@ -206,7 +206,7 @@ final class PythonCalls: Sendable {
         pauseTimeLimits()
         defer { resumeTimeLimits() }
         try await sends?.confirm()
-        return .null
+        return publisher.alarm.isActive ? "blocked" : .null
     }
 
     /// Stores a checkpoint. It travels as JSON text, so that Python's encoding is stored unchanged.

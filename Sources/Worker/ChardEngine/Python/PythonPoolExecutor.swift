@@ -83,9 +83,10 @@ final class PythonPoolExecutor: PythonExecutor {
     ) -> PythonJob {
         let role: PythonRole = taskRun.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
         let awaitsStartReport = gevent?.needsStartReport(for: taskRun) ?? false
-        let flags = awaitsStartReport ? flags.union(.reportsStart) : flags
+        var flags = awaitsStartReport ? flags.union(.reportsStart) : flags
+        if publisher.alarm.isActive { flags.insert(.brokerIsBlocked) }
         let progress = Progress(executor: self, start: start, awaitsStartReport: awaitsStartReport)
-        return PythonJob(role, in: pythonPool, run: taskRun, observer: progress) { number in
+        return PythonJob(role, in: pythonPool, run: taskRun, observer: progress) { [flags] number in
             PythonFrame.order(.run, job: number, flags: flags.rawValue, body: message.body) {
                 message.writeJSON(into: &$0)
             }
@@ -131,8 +132,8 @@ final class PythonPoolExecutor: PythonExecutor {
         services.runs.lendSlotUnlessSettled(of: taskRun)
     }
 
-    /// Delays the settlement of a task whose child has not waited for its confirms. Other tasks use its slot, and its
-    /// place in the prefetch, meanwhile.
+    /// Delays the settlement of a task that was sending when an alarm began. Other tasks use its slot, and its place in
+    /// the prefetch, meanwhile.
     @inline(never)
     private func waitForConfirms(of sends: PythonSends, after taskRun: TaskRun) async {
         // The child runs other tasks now, so nothing that stops this task may reach it.

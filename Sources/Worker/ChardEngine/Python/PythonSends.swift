@@ -49,13 +49,13 @@ final class PythonSends: Sendable {
     private static let maxNacks = 4
 
     private let transport: any Transport
-    private let backlog: SendBacklog
+    private let alarm: BrokerAlarm
     private let changes = ChangeSignal()
     private let state = Mutex(State())
 
-    init(_ transport: any Transport, backlog: SendBacklog) {
+    init(_ transport: any Transport, alarm: BrokerAlarm) {
         self.transport = transport
-        self.backlog = backlog
+        self.alarm = alarm
     }
 
     /// Whether every message is confirmed or lost.
@@ -63,7 +63,6 @@ final class PythonSends: Sendable {
 
     /// Starts publishing a message, and returns at once.
     func add(_ message: PythonPublisher.Message) {
-        backlog.add(bytes: message.size)
         let wasPublishing = state.withLock { state in
             state.queued.append(message)
             return exchange(&state.isPublishing, with: true)
@@ -74,11 +73,11 @@ final class PythonSends: Sendable {
     /// Records that a message is lost, so that `confirm` throws.
     func fail(_ error: any Error) { state.withLock { $0.failure = $0.failure ?? error } }
 
-    /// Waits until no message lacks a confirm, also through an outage. See ``SendBacklog`` for the exception.
+    /// Waits until no message lacks a confirm, also through an outage. A ``BrokerAlarm`` ends the wait early.
     ///
     /// - Throws: Why the first lost message was lost.
     func confirm() async throws {
-        await backlog.wait(on: changes) { isDone }
+        await alarm.wait(on: changes) { isDone }
         if let failure = state.withLock({ $0.failure }) { throw failure }
     }
 
@@ -94,7 +93,6 @@ final class PythonSends: Sendable {
             guard !batch.isEmpty else { return changes.notify() }
 
             let losses = await publish(batch)
-            backlog.remove(bytes: batch.reduce(0) { $0 + $1.size })
             if let first = losses.first {
                 fail(first)
                 transport.noteLoss(of: losses.count, first: first)

@@ -55,7 +55,7 @@ struct PythonSendsTests {
 
     /// Sends one message, and the others while its confirm is outstanding.
     private func send(to queues: [String], with broker: ScriptedBroker) async throws -> PythonSends {
-        let sends = PythonSends(broker, backlog: SendBacklog())
+        let sends = PythonSends(broker, alarm: BrokerAlarm())
         sends.add(try message(to: "first"))
         _ = try await broker.batches.wait(for: 1)
         for queue in queues { sends.add(try message(to: queue)) }
@@ -81,22 +81,19 @@ struct PythonSendsTests {
         #expect(MessageToken(text: header)?.isRepeat == true)
     }
 
-    @Test func anAlarmReleasesChildrenOnlyWhileTheBacklogIsSmall() async throws {
+    @Test func anAlarmEndsTheChildsWaitButNotTheSending() async throws {
         let broker = ScriptedBroker()
-        let backlog = SendBacklog(maxBytes: try message(to: "a").size)
-        let sends = PythonSends(broker, backlog: backlog)
+        let alarm = BrokerAlarm()
+        let sends = PythonSends(broker, alarm: alarm)
         sends.add(try message(to: "a"))
-        #expect(!backlog.releasesChildren)
         async let confirmation: Void = sends.confirm()
-        backlog.setBlocked(true)
+        alarm.setActive(true)
         try await confirmation
         #expect(!sends.isDone)
 
-        sends.add(try message(to: "b"))
-        #expect(!backlog.releasesChildren)
         broker.confirms.open()
         await sends.waitUntilDone()
-        #expect(backlog.releasesChildren)
+        #expect(broker.queues == [["a"]])
     }
 
     @Test func aMissingQueueIsDeclaredOnceForAllItsMessages() async throws {
