@@ -78,7 +78,7 @@ extension RedisSessionConnection {
         guard round.isEmpty, let link else { return }
         let now = MonotonicTime.now
         let hasEnoughWork = fetching && canPostponeFetch(at: now)
-        if hasEnoughWork, settlements.starting.isEmpty { return }
+        if hasEnoughWork, !isSettlementAwaited { return }
 
         if operations.isEmpty { settlements.front += exchange(&requeuedAfterOperations, with: []) }
         if !fetching || upkeep.quietTime(at: now) == nil {
@@ -95,6 +95,14 @@ extension RedisSessionConnection {
         guard !round.isEmpty else { return }
         roundStart = now
         do { try link.flush() } catch { fail(error) }
+    }
+
+    /// Whether a task cannot start until Redis has the settlements: an early acknowledgement, or that of a partition.
+    private var isSettlementAwaited: Bool {
+        guard settlements.starting.isEmpty else { return true }
+        return settlements.pings.contains { number in
+            consumers.contains { $0.isExclusive && $0.channel.number == number }
+        }
     }
 
     /// Whether the next fetch can wait, because the last round was recent and the consumers have enough work.
