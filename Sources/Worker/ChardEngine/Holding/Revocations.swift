@@ -183,9 +183,9 @@ package final class Revocations: Sendable {
 
     /// Adds tasks that have just been revoked.
     private func addRevoked(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp] = []) {
+        add(ids, stamps, pending: ids.filter { TaskID.isNeverReused($0.id) })
         // As in Celery, only a new revocation makes a running worker forget the expired ones.
         if !ids.isEmpty { state.withLock { $0.ids.purge(now: WallClock.seconds) } }
-        add(ids, stamps, pending: ids.filter { TaskID.isNeverReused($0.id) })
     }
 
     private func add(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp], pending: [RevokedIDs.Entry] = []) {
