@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Checks that `make test` and the rest together have run each test once: check_tiers.py QUICK_RESULTS REST_RESULTS
+"""Checks that several runs together have run each test once: check_tiers.py RESULTS...
 
-REST_RESULTS has the lists of all tests, swift.list and interop.list. The last line is "tiers: ...".
+The first folder has the lists of all tests, swift.list and interop.list. The last line is "tiers: ...".
 """
 
 import sys
@@ -41,10 +41,10 @@ def reported(folder: Path) -> list[Test]:
     return tests
 
 
-def main(quick: Path, rest: Path) -> int:
+def main(folders: list[Path]) -> int:
     try:
-        expected = set(listed(rest))
-        runs = Counter(reported(quick) + reported(rest))
+        expected = set(listed(folders[0]))
+        runs = Counter(test for folder in folders for test in reported(folder))
     except (OSError, ElementTree.ParseError) as error:
         print(f"tiers: not checked, because a step did not finish: {error}")
         return 1
@@ -56,6 +56,6 @@ def main(quick: Path, rest: Path) -> int:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 2:
         sys.exit(__doc__)
-    sys.exit(main(Path(sys.argv[1]), Path(sys.argv[2])))
+    sys.exit(main([Path(folder) for folder in sys.argv[1:]]))

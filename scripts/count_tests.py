@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """Adds up test reports: count_tests.py [--skipped=PART...] [--strict] FOLDER STEP:STATUS:REASON...
 
-Reads every JUnit report in FOLDER, and writes each test's duration to FOLDER/durations.tsv. Prints the slowest tests and files,
+Reads every JUnit report in FOLDER. Writes each test's duration to FOLDER/durations.tsv, and the CPU time of each end-to-end
+test and file to FOLDER/cpu.tsv. Prints the slowest tests and files,
 what was skipped, what ran again after a failure of Celery, what failed and, as the last line, "N passed, N failed[, N skipped]".
 A step whose exit status is not 0 although no report of it names a failure counts as one failure of its own, and so does one
 that ran no test at all. With --strict, so does a skipped test.
@@ -49,6 +50,10 @@ def why(case):
     return ""
 
 
+def write_times(path: pathlib.Path, times: list[tuple[float, str]]) -> None:
+    path.write_text("".join(f"{time:.2f}\t{name}\n" for time, name in sorted(times)[::-1]))
+
+
 def print_slowest(what: str, times: list[tuple[float, str]]) -> None:
     if len(times) > SLOWEST:
         print(f"the slowest {what}:", *(f"{time:7.1f} s  {name}" for time, name in sorted(times)[-SLOWEST:][::-1]), sep="\n")
@@ -59,6 +64,7 @@ def main(folder, steps, skipped_parts, is_strict):
     failed_in, ran, times, failures = set(), set(), [], []
     repeats = []
     files, skips = collections.Counter(), collections.Counter()
+    cpu = collections.Counter()
     for report in sorted(pathlib.Path(folder).glob("*.xml")):
         try:
             tree = ElementTree.parse(report)
@@ -76,6 +82,9 @@ def main(folder, steps, skipped_parts, is_strict):
                 files[file_of(case)] += seconds(case)
         for case in cases:
             result = outcome(case)
+            for note in case.iterfind("properties/property[@name='cpu']"):
+                for name in file_of(case), f"{case.get('classname')}::{case.get('name')}":
+                    cpu[name] += float(note.get("value"))
             for note in case.iterfind("properties/property[@name='repeated']"):
                 repeats.append(f"{case.get('classname')}.{case.get('name')}: {note.get('value')[:200]}")
             if result == "skipped" and is_strict and not INEVITABLE.search(skip_reason(case)):
@@ -96,7 +105,8 @@ def main(folder, steps, skipped_parts, is_strict):
         elif name not in ran and status == "0":
             counts["failed"] += 1
             failures.append(f"{name}: it ran no test")
-    pathlib.Path(folder, "durations.tsv").write_text("".join(f"{time:.2f}\t{name}\n" for time, name in sorted(times)[::-1]))
+    write_times(pathlib.Path(folder, "durations.tsv"), times)
+    write_times(pathlib.Path(folder, "cpu.tsv"), [(time, name) for name, time in cpu.items()])
     print_slowest("tests", times)
     print_slowest("files", [(time, name) for name, time in files.items()])
     for part in [*skipped_parts, *(f"{count} of {name}: {reason}" for (name, reason), count in sorted(skips.items()))]:

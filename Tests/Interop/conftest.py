@@ -24,7 +24,7 @@ import pytest
 import redis as redis_client
 from celery import Celery
 
-from support import catalogue, repeats, tiers, zstd
+from support import catalogue, cpu_time, repeats, tiers, zstd
 from support.browser import Browser
 from support.isolation import Isolation
 from support.management import Management
@@ -97,6 +97,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(repeats)
+    config.pluginmanager.register(cpu_time)
     if seed := config.getoption("pauses", None):
         config.pluginmanager.register(Pauses(seed))
     tiers.is_quick_run = config.getoption("tier", None) == "quick"

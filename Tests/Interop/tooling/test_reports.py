@@ -28,7 +28,8 @@ esac
 """
 BUILD = """#!/bin/sh
 [ "$BROKEN" != "$1" ] || exit 1
-mkdir -p .run/rest-results
+mkdir -p .run/rest-results .run/heavy-results
+[ "$1" != heavy ] || echo '50 passed, 0 failed' >.run/heavy-results/summary
 [ "$1" != rest ] || printf 'repeated: test_b: Celery hung\\n1000 passed, 0 failed\\n' >.run/rest-results/summary
 """
 TIERS = """#!/bin/sh
@@ -91,16 +92,17 @@ def test_lint_is_not_counted_as_tests_but_fails_the_run(tmp_path, findings):
         "repeated: test_b: Celery hung",
         "tiers: checked",
         f"lint: 1300 checks, {findings} with findings",
-        "1140 passed, 0 failed, 6 skipped",
+        "1190 passed, 0 failed, 6 skipped",
     ]
 
 
 @pytest.mark.parametrize(
     ("broken", "part", "last_line"),
     [
-        ("conformance", [], "1100 passed, 4 failed, 2 skipped"),
-        ("rest", [], "140 passed, 1 failed, 6 skipped"),
-        ("tiers", [], "1140 passed, 0 failed, 6 skipped"),
+        ("conformance", [], "1150 passed, 4 failed, 2 skipped"),
+        ("rest", [], "190 passed, 1 failed, 6 skipped"),
+        ("heavy", [], "1140 passed, 1 failed, 6 skipped"),
+        ("tiers", [], "1190 passed, 0 failed, 6 skipped"),
         ("build", [], "0 passed, 1 failed, 0 skipped"),
         ("conformance", ["conformance"], "0 passed, 4 failed, 0 skipped"),
         ("lanes", ["lanes", "1/2"], "0 passed, 1 failed, 0 skipped"),

@@ -151,14 +151,27 @@ def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: 
         "failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
 
 
-@pytest.mark.parametrize("status, reason", [(139, "ended with status 139"), (124, "timed out in hangs()")])
+BACKTRACE = """Thread 0 "tests":
+  0      0x00007fb39e5d4f16 waits() + 198 in libc.so.6
+Thread 1 crashed:
+  0      0x00007f4a5347cf24 read() + 4 in libswiftCore.so
+  1 [ra] 0x000055db9c45d6f0 crashes() + 9 in tests
+Registers:"""
+
+
+@pytest.mark.parametrize("status, backtrace, reason", [
+    (139, "", "ended with status 139"),
+    (139, BACKTRACE, "crashed in read() + 4 in libswiftCore.so; crashes() + 9 in tests;"),
+    (124, "", "timed out in hangs()"),
+], ids=["crash", "backtrace", "hang"])
 def test_swift_tests_that_crash_or_hang_end_the_step_although_their_server_lives_on(
-        tmp_path: Path, status: int, reason: str) -> None:
-    output = """◇ Test run started.
+        tmp_path: Path, status: int, backtrace: str, reason: str) -> None:
+    output = f"""◇ Test run started.
 ◇ Test hangs() started.
 ◇ Test ends(n:) started.
 ◇ Test case passing 1 argument n → 1 to ends(n:) started.
 ✔ Test ends(n:) with 1 test case passed after 0.001 seconds.
+{backtrace}
 The last line"""
     stand_ins = {
         "scripts/swift": "",

@@ -44,7 +44,7 @@ def test_each_test_must_run_once(tmp_path, quick, rest, problem):
         (tmp_path / name / "interop.xml").write_text(f"<testsuite>{cases}</testsuite>")
     (tmp_path / "rest/swift.list").write_text("Module.Suite/Inner/one(kind:)\n")
     (tmp_path / "rest/interop.list").write_text("beat/test_beat.py::TestA::test_a[x/y::z]\n\n1 test collected\n")
-    command = [sys.executable, ROOT / "scripts/check_tiers.py", "quick", "rest"]
+    command = [sys.executable, ROOT / "scripts/check_tiers.py", "rest", "quick"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert (done.returncode, done.stdout.splitlines()[:-1]) == ((1, [f"tiers: {problem}"]) if problem else (0, []))
 
