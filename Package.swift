@@ -194,10 +194,10 @@ let tests: Layers = [
         "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestRandom ChardTestServers",
         "ChardAITests": "ChardAI ChardAITesting",
         "ChardBuiltinTasksTests": """
-        CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore ChardTestServers Logging
-        OrderedCollections
+        CeleryProtocol CeleryWorker ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardSettings
+        ChardTenantStore ChardTesting ChardTestServers ChardTestWaiting Logging OrderedCollections
         """,
-        "ChardInferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis ChardTestWaiting Logging",
+        "ChardInferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardTestWaiting",
         "ChardInferenceTests": """
         CeleryProtocol ChardAIClients ChardHTTP ChardInference ChardIO ChardTestRandom ChardTestWaiting Logging
         """,
@@ -253,8 +253,8 @@ let tests: Layers = [
         """,
         "ChardEngineTests": """
         CeleryProtocol CeleryWorker ChardAMQP ChardChildProcesses ChardClient ChardConfig ChardDurableProcesses
-        ChardEngine ChardIO ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestClock
-        ChardTestSettings ChardTestWaiting OrderedCollections
+        ChardEngine ChardHTTP ChardIO ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestClock
+        ChardTestSettings ChardTestWaiting Logging OrderedCollections
         """,
         "ChardPythonTests": "CeleryProtocol ChardConfig ChardPython ChardSettings",
         "ChardServicesTests": """
@@ -266,8 +266,8 @@ let tests: Layers = [
         """,
         "ChardTestingTests": "CeleryWorker ChardState ChardTesting",
         "SimulationTests": """
-        CeleryProtocol ChardClient ChardConfig ChardEngine ChardIO ChardMemory ChardPython ChardRedis ChardSettings
-        ChardTestClock ChardTestSettings ChardTestWaiting OrderedCollections
+        CeleryProtocol ChardClient ChardConfig ChardEngine ChardHTTP ChardIO ChardMemory ChardPython ChardRedis
+        ChardSettings ChardTestClock ChardTestSettings ChardTestWaiting Logging OrderedCollections
         """,
     ],
     "Client": [
@@ -282,8 +282,8 @@ let tests: Layers = [
     "Brokers": [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
         "ChardBrokerTests": """
-        ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedis ChardRedisBroker ChardTestWaiting
-        OrderedCollections
+        CeleryProtocol ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedis ChardRedisBroker
+        ChardTestWaiting OrderedCollections
         """,
         "ChardRabbitMQManagementTests": """
         ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings ChardTestServers ChardTestWaiting
@@ -345,13 +345,13 @@ let luaFiles: [String: String] = [
     "ChardClient": """
     burst_join burst_leave checkpoint_fence checkpoint_read checkpoint_write chord_count_part chord_extend_claim
     chord_finish claim claim_end claim_list claim_read claim_start claim_swap claim_swapping end_mark_set
-    expiring_set_add expiry follower_add follower_remove full_server holding_queue_assign holding_queue_close_line
+    expiring_set_add expiry follower_add follower_remove holding_queue_assign holding_queue_close_line
     holding_queue_keys holding_queue_list_free holding_queue_record_message lease_claim lease_confirm lease_end
     lease_list_due lease_mark_queued lease_renew lease_restore lease_store_result lease_take lock_take original_keys
     original_take_due original_unwatch original_watch receipt_take result_echo result_replace result_states result_store
     run_list_expired run_watch slot_renew slot_take start_count start_uncount step step_begin step_creation step_doubt
     step_finish step_leave step_list_unfinished step_renew step_resolve step_track throttle_charge throttle_list_pauses
-    throttle_pause throttle_record_pause throttle_resume throttle_state
+    throttle_pause throttle_record_pause throttle_resume throttle_state turn_list_busy turn_mark_busy turn_take
     """,
     "ChardEngine": "nonce_claim rate_ledger rate_refund rate_take",
     "ChardGateway": """
@@ -360,8 +360,7 @@ let luaFiles: [String: String] = [
     padded_time recent_report refund_process refund_usage register_webhooks report_replica rotate_api_key
     schedule_expiry_checks schedule_webhook settle_tasks settle_webhook store_app_state
     """,
-    "ChardInference": "breaker_read breaker_write",
-    "ChardRedis": "clock is_own lock_release permits",
+    "ChardRedis": "clock ignore_maxmemory is_own lock_release permits",
     "ChardRedisBroker": """
     acknowledging broker counts deadlines delayed_add delayed_claim_listing delayed_list delayed_purge delayed_restore
     delays dropping exchange_declare existence fetching full_server index_score lease_acquire lease_begin lease_drop

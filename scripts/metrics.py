@@ -124,10 +124,12 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_queue_messages": ("queue state", "Queue length: messages that are `ready` or `unacked`. The queue "
                                  "metrics cover the 1,000 fullest queues, and omit temporary queues. An unknown "
                                  "figure is omitted, such as `unacked` without the management API."),
-        "chard_queue_held_tasks": ("queue reason", "Tasks that are `paused`, wait for a concurrency `slot` or a `rate` "
-                                   "limit, or are `released` and only need a worker, as after a pause has expired. "
-                                   "Only the tasks of a queue that is paused as a whole are also in its `ready` "
-                                   "messages."),
+        "chard_queue_held_tasks": ("queue reason", "Tasks that are `paused`, wait for a concurrency `slot`, a `rate` "
+                                   "limit or a busy `server`, or are `released` and only need a worker, as after a "
+                                   "pause has expired. Only the tasks of a queue that is paused as a whole are also in "
+                                   "its `ready` messages."),
+        "chard_queue_bottleneck": ("queue server cause", "1 while tasks of a queue wait for a server that is `busy` or "
+                                   "`unavailable`. Otherwise omitted."),
         "chard_pauses": ("", "Active pauses."),
         "chard_queue_consumers": ("queue", "Consumers of the queue."),
         "chard_queue_oldest_message_seconds": ("queue", "The age of the first message in the queue, if it is known."),

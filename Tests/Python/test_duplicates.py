@@ -2,12 +2,14 @@
 
 import itertools
 import json
+import threading
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from uuid import UUID
 
 import pytest
 from celery.exceptions import TaskRevokedError
+from chard_worker._main import key_values
 from chard_worker._main.duplicates import Duplicates
 from chard_worker.state.routing import find_id
 from kombu.utils import json as kombu_json
@@ -80,6 +82,45 @@ def test_a_pickled_value_has_the_keys_of_its_json(job, describe, row):
     # Bytes have two spellings.
     assert repr(kombu_json.loads(describe(job.s(value)))["args"]) == repr([value])
     assert find_id("agent_id", None, (), {"agent_id": value}, None) == row["agent"]
+
+
+def nested(depth, core, wrap=lambda value: [value]):
+    for _ in range(depth):
+        core = wrap(core)
+    return core
+
+
+def depth_of(value):
+    items = value.values() if isinstance(value, dict) else value if isinstance(value, list) else None
+    return 0 if items is None else 1 + max(map(depth_of, items), default=0)
+
+
+@pytest.mark.parametrize("serializer", ["json", "pickle", "msgpack", "yaml"])
+def test_a_deep_argument_fits_the_workers_parser_and_keeps_its_identity(app, job, serializer):
+    types = {"application/json", "application/x-python-serialize", "application/x-msgpack", "application/x-yaml"}
+
+    def describe(core):
+        message = deliver(job.s("ada", {"id": 7, "tree": nested(150, core)}), serializer=serializer).message()
+        return json.loads(Duplicates(app, types).arguments(message).result)
+
+    reply = describe({"a": 1, "b": 2})
+    assert (reply["args"][0], reply["args"][1]["id"], reply["alone"], depth_of(reply)) == ("ada", 7, True, 128)
+    assert reply == describe({"b": 2, "a": 1}) != describe({"a": 2, "b": 1})
+
+
+def test_an_argument_without_a_json_form_does_not_hide_the_others(job, describe):
+    cycle = []
+    cycle.extend([cycle, cycle])
+    # Written out, the second value would have 2**100 items.
+    for value in cycle, nested(100, 1, lambda half: [half, half]), 10**5000, ["x" * 10**5] * 10**5:
+        reply = describe(job.s(value, "ada").set(argsrepr="()"))
+        assert len(reply) < 10**7
+        assert json.loads(reply)["args"][1] == "ada"
+
+
+def test_an_argument_that_cannot_be_pickled_equals_only_that_of_the_same_body():
+    lock = threading.Lock()
+    assert key_values.convert(lock, b"a") == key_values.convert(lock, b"a") != key_values.convert(lock, b"b")
 
 
 def test_only_a_task_outside_a_workflow_is_alone(job, describe):

@@ -1,10 +1,15 @@
 """Each request to the main process gets one reply, which says whether to try again."""
 
+import signal
+
 import pytest
 from celery import signals
 from celery.exceptions import WorkerShutdown
+from chard_worker._main import hung_decoding
 from chard_worker._main.helper import Helper
 from chard_worker._protocol import channel
+from chard_worker.encryption.keys import MissingKey
+from kombu import serialization
 from kombu.exceptions import EncodeError
 from support.frames import END
 from support.tasks import define, deliver, drain, worker_of
@@ -57,7 +62,38 @@ def test_a_receiver_that_stops_the_worker_does_not_leave_the_request_unanswered(
     signals.task_revoked.connect(lambda **_: raise_(WorkerShutdown(3)), weak=False)
     with pytest.raises(WorkerShutdown):
         revoke()
-    assert peer.report().value.kind == channel.FAILED
+    assert peer.report().value.kind == channel.EXITED
+
+
+def test_an_unreadable_stored_state_is_a_permanent_error_unless_a_key_is_missing(app, peer):
+    define(app)(lambda: None)
+    own = peer.open_channel()
+
+    def read(stored):
+        app.backend.set(app.backend.get_key_for_task("a"), stored)
+        peer.send(channel.REQUEST, value=["final_state", {"task": "job", "task_id": "a"}, None])
+        Helper(worker_of(app)).serve_one(own)
+        return peer.report().value.kind
+
+    assert read("[" * 5000) == read('{"status": "FAILURE", "result": {"no": "type"}}') == channel.FAILED
+    serialization.registry._decoders["application/json"] = lambda _: raise_(MissingKey())
+    assert read("{}") == channel.UNSTORED
+
+
+class Hang:
+    def __reduce__(self):
+        return signal.raise_signal, (signal.SIGUSR2,)
+
+
+def test_a_request_that_hangs_in_decoding_can_be_interrupted(app, peer):
+    app.conf.accept_content = ["pickle"]
+    signal.signal(signal.SIGUSR2, lambda *_: hung_decoding.interrupt())
+    # Nothing is being decoded yet.
+    signal.raise_signal(signal.SIGUSR2)
+    delivery = deliver(define(app)(lambda value: None).s(Hang()), serializer="pickle")
+    peer.send(channel.REQUEST, value=["arguments", {}, delivery.fields], body=delivery.body)
+    Helper(worker_of(app)).serve_one(peer.open_channel())
+    assert peer.report().value.kind == channel.UNDECODABLE
 
 
 def test_serving_ends_when_the_socket_is_closed(app, peer):

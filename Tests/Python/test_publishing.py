@@ -157,6 +157,25 @@ def test_during_an_alarm_a_task_sends_by_itself():
     assert (worker.steps(), worker.direct) == (["send job", "confirm"], [False])
 
 
+@pytest.mark.parametrize("acks_late", [True, False])
+def test_during_an_alarm_the_worker_keeps_a_retry_only_if_the_broker_keeps_its_task(acks_late):
+    worker = Worker("amqp://broker.invalid")
+    worker.job.is_broker_blocked = True
+    worker.job.acks_late = acks_late
+    worker.send(task_id="own")
+    assert (worker.steps(), worker.direct) == ((["publish job"], []) if acks_late else ([], [False]))
+
+
+def test_during_an_alarm_kombu_sends_a_chords_callback(monkeypatch):
+    monkeypatch.setattr(publishing, "_is_sent_by_celery", lambda: True)
+    worker = Worker("amqp://broker.invalid")
+    worker.job.is_broker_blocked = worker.job.acks_late = True
+    worker.job.request["chord"] = {"task": "job"}
+    worker.send(task_id="own")
+    worker.send(task_id="callback")
+    assert (worker.steps(), worker.direct) == (["publish job"], [False])
+
+
 def test_a_task_waits_only_when_much_is_unconfirmed():
     worker = Worker("amqp://broker.invalid")
     for _ in range(4):

@@ -1,5 +1,7 @@
 """The entry point that the `chard` executable starts: `python __main__.py MODE -A APP ...`."""
 
+import atexit
+import gc
 import importlib.util
 import os
 import signal
@@ -62,6 +64,8 @@ def main() -> None:
     os.register_at_fork(after_in_child=_reset_in_fork)
     # Celery's thread-local variant of the request stack cannot be replaced; see request_stacks.py.
     os.environ.pop("USE_FAST_LOCALS", None)
+    # Importing the libraries leaves almost no garbage, and searching for it would take a tenth of a start.
+    gc.disable()
     try:
         import celery
     except ImportError as error:
@@ -71,6 +75,7 @@ def main() -> None:
         )
 
     if mode == "celery":
+        gc.enable()
         _run_celery_command(arguments)
     # gevent must patch the standard library before anything else imports it.
     patch = celery.maybe_patch_concurrency
@@ -96,6 +101,10 @@ def main() -> None:
 
     from chard_worker._launcher.commands import run
 
+    gc.freeze()
+    gc.enable()
+    # At exit, Python closes the app's files only if it can collect them.
+    atexit.register(gc.unfreeze)
     run(mode, arguments)
 
 

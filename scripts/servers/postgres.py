@@ -30,7 +30,9 @@ class Postgres(Packaged):
         with open(self.folder / "data" / "postgresql.conf", "a") as settings:
             settings.write("\n".join([
                 f"listen_addresses = '{LOOPBACK}'", "unix_socket_directories = ''", "shared_buffers = 64MB",
-                "max_connections = 100", "max_wal_size = 512MB", "log_min_messages = warning", "",
+                "max_connections = 100", "max_wal_size = 512MB", "log_min_messages = warning",
+                # Commits still survive a kill of the server. Benchmarks keep the default.
+                f"fsync = {'on' if self.instance.name == 'bench' else 'off'}", "",
             ]))
 
     def command(self):

@@ -59,9 +59,17 @@ public struct Inference: Sendable {
 
     /// Returns the vectors of up to `inference.max_texts` texts, in their order. The default model is
     /// `inference.embedding_model`.
+    ///
+    /// The vector of a single text is cached for all workers, and those of several only in this worker's memory.
     public func embed(_ texts: [String], model: String? = nil) async throws -> [[Float]] {
+        try await embed(texts, model: model, isBulk: texts.count > 1)
+    }
+
+    func embed(_ texts: [String], model: String?, isBulk: Bool) async throws -> [[Float]] {
         guard !texts.isEmpty else { return [] }
-        return try await access.call { try await $0.embed(texts, model: model, owner: access.cacheOwner) }
+        return try await access.call {
+            try await $0.embed(texts, model: model, isBulk: isBulk, owner: access.cacheOwner)
+        }
     }
 
     private func complete(

@@ -63,7 +63,8 @@ extension Tenant {
             }
 
             let unembedded = documents.indices.filter { documents[$0].vector == nil }
-            let vectors = try await Inference(access: access).embed(unembedded.map { documents[$0].text }, model: model)
+            let texts = unembedded.map { documents[$0].text }
+            let vectors = try await Inference(access: access).embed(texts, model: model, isBulk: true)
             for (index, vector) in zip(unembedded, vectors) {
                 points[index].vector = vector
             }

@@ -22,9 +22,9 @@ struct FaultyStores: TaskStores {
         return stores.vectors()
     }
 
-    func embed(_ texts: [String], model: String?, owner: String) throws -> [[Float]] {
+    func embed(_ texts: [String], model: String?, isBulk: Bool, owner: String) throws -> [[Float]] {
         try faults.require(.models)
-        return try stores.embed(texts, model: model, owner: owner)
+        return try stores.embed(texts, model: model, isBulk: isBulk, owner: owner)
     }
 
     func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion {

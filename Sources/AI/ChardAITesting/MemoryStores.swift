@@ -30,7 +30,7 @@ struct MemoryStores: TaskStores {
     func vectors() -> Vectors { collections }
 
     /// Embeds each text as a bag of words, so that texts with words in common are near each other.
-    func embed(_ texts: [String], model: String?, owner: String) throws -> [[Float]] {
+    func embed(_ texts: [String], model: String?, isBulk: Bool, owner: String) throws -> [[Float]] {
         if let index = texts.firstIndex(where: \.isEmpty) { throw ExceptionRecord.valueError("text \(index) is empty") }
         return texts.map { text in
             var vector = [Float](repeating: 0, count: Self.dimension)

@@ -111,7 +111,6 @@ final class StoreFaults: TestOutages {
     /// The error with which a worker would end the attempt during this outage.
     private static func error(for store: TestStores.Store, context: TaskContext) -> any Error {
         let cause = ExceptionRecord.builtin("ConnectionError", "the test has made \(store.name) unavailable")
-        if store == .models { return context.retry(cause: cause) }
         guard context.allowsRetries else { return cause }
         return context.retry(whenAvailable: store.name, after: retryDelay, cause: cause)
     }

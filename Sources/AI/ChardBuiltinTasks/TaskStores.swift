@@ -18,8 +18,9 @@ package protocol TaskStores: Sendable {
     ///
     /// - Parameters:
     ///   - model: The model's name, or nil for `inference.embedding_model`.
+    ///   - isBulk: Whether to keep the vectors out of the cache in the result backend, which they could fill.
     ///   - owner: Separates the cache entries of tenants and clients.
-    func embed(_ texts: [String], model: String?, owner: String) async throws -> [[Float]]
+    func embed(_ texts: [String], model: String?, isBulk: Bool, owner: String) async throws -> [[Float]]
 
     /// Returns a model's response to a request. `owner` separates cache entries, as for `embed`.
     func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion

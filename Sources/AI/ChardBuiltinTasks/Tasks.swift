@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardInference
 
 /// The tasks that `chard worker` brings along; one file each in Tasks/, one line each here.
 enum Tasks {
@@ -11,7 +12,13 @@ enum Tasks {
         celery.register(ChecksumTask.self)
         celery.register(IngestTask.self) { try await $0.run(stores, $1) }
         celery.register(QueryTask.self) { try await $0.run(stores, $1) }
-        celery.register(IndexTask.self) { try await $0.run(stores, $1) }
+        celery.register(
+            IndexTask.self,
+            calling: { task, _ in
+                (task.model ?? stores.inference.embeddingModel).flatMap(stores.inference.service.service(ofModel:))
+            },
+            run: { task, context in try await task.run(stores, context) }
+        )
         celery.register(SearchTask.self) { try await $0.run(stores, $1) }
         celery.register(DeleteTenantTask.self) { try await $0.run(stores, $1) }
 

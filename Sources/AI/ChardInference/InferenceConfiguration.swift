@@ -3,6 +3,8 @@ import ChardAIClients
 /// Which model servers there are, and how they are used.
 package struct InferenceConfiguration: Sendable {
     package var instances: [ModelInstance] = []
+    /// Whether service discovery supplies the instances, so that having none is an outage.
+    package var isDiscovered = false
     /// The models that may be used; empty: whatever the instances have. A name without a tag means `:latest`.
     package var models: [String] = []
     package var limits = ModelServerLimits()
@@ -17,7 +19,7 @@ package struct InferenceConfiguration: Sendable {
     /// Nil: the cache in Redis is not encrypted.
     package var cacheCipher: (any CacheCipher)?
     package var batch = BatchSettings()
-    /// Before every Redis key, and the name of the channel that announces breakers. Default `chard:inference:`.
+    /// Before every Redis key. Default `chard:inference:`.
     package var keyPrefix = "chard:inference:"
 
     package init() {}

@@ -13,7 +13,9 @@ package enum InferenceError: Error, Sendable, Hashable {
     case promptTooLarge(bytes: Int, limit: Int)
     /// An instance found the request wrong.
     case refused(instance: String, message: String)
-    /// Every instance that has the model failed or is given up for a while; another try may succeed.
+    /// An instance rejects the API key, or the account's quota is exhausted.
+    case denied(instance: String, reason: String)
+    /// Every instance that has the model failed or is unavailable; another attempt may succeed.
     ///
     /// - Parameter retryAfter: When, if all of them say so.
     case unavailable(model: String, reason: String, retryAfter: Duration?)
@@ -23,6 +25,11 @@ extension InferenceError {
     /// Whether the same request may succeed later.
     package var isRetriable: Bool {
         if case .unavailable = self { true } else { false }
+    }
+
+    /// Whether an instance rejected the request's content.
+    var isRefusal: Bool {
+        if case .refused = self { true } else { false }
     }
 
     /// Whether an instance rejected the input as too long for the model's context.
@@ -44,7 +51,7 @@ extension InferenceError {
 
     private static let otherLimits = [
         bodyTooLarge, "prompt is too long", "too many tokens", "too many messages", "too many images",
-        "image(s) may be",
+        "image(s) may be", "request too large",
     ]
 }
 
@@ -60,6 +67,7 @@ extension InferenceError: CustomStringConvertible {
         case .promptTooLarge(let bytes, let limit):
             "the prompt has \(bytes) bytes, more than the \(limit) that max_prompt allows"
         case .refused(let instance, let message): "\(instance) rejected the request: \(message)"
+        case .denied(let instance, let reason): "\(instance): \(reason)"
         case .unavailable(let model, let reason, _): "no instance can serve model \"\(model)\" now: \(reason)"
         }
     }

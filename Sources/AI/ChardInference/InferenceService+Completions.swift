@@ -46,7 +46,8 @@ extension InferenceService {
 
     private func generate(_ request: ModelRequest, _ report: @escaping Listener) async throws -> KeptCompletion {
         let begin = MonotonicTime.now
-        let made = try await onSomeInstance(request.model, preferring: request.preferredInstance) { server, attempt in
+        let preferred = request.preferredInstance
+        let made = try await onSomeInstance(request.model, preferring: preferred) { server, attempt in
             let address = server.address
             warnAboutIgnoredOptions(of: request, at: address)
             let progress = Mutex(

@@ -1,22 +1,19 @@
 import ChardAIClients
 
 extension InferenceService {
-    /// The vectors of texts, in their order.
-    package func embed(model: String, texts: [String], owner: String = "") async throws -> [[Float]] {
-        try await embeddings(of: texts, model: model, owner: owner).vectors
-    }
-
     /// The vectors of texts, in their order, and where they came from.
     ///
     /// Each text is looked up for itself; those that no cache knows are sent with other requests' texts.
     ///
     /// - Parameters:
     ///   - usesCache: False: they are computed anew, and not kept.
+    ///   - isBulk: Whether they are cached only in this process, so that they cannot fill Redis.
     ///   - owner: Only requests of the same owner share vectors.
     package func embeddings(
         of texts: [String],
         model: String,
         usesCache: Bool = true,
+        isBulk: Bool = false,
         owner: String = ""
     ) async throws -> EmbeddingAnswer {
         try check(model: model)
@@ -29,9 +26,11 @@ extension InferenceService {
         if usesCache {
             missing = missing.filter { !Self.take(parts.cache.local(keys[$0]), $0, &answer) }
             let localHits = answer.hits
-            let formerKeys = owner.isEmpty ? missing.map { CacheKey.formerEmbedding(texts[$0], model: model) } : []
-            let found = await parts.cache.shared(missing.map { keys[$0] }, formerKeys: formerKeys)
-            missing = zip(missing, found).filter { !Self.take($1, $0, &answer) }.map(\.0)
+            if !isBulk {
+                let formerKeys = owner.isEmpty ? missing.map { CacheKey.formerEmbedding(texts[$0], model: model) } : []
+                let found = await parts.cache.shared(missing.map { keys[$0] }, formerKeys: formerKeys)
+                missing = zip(missing, found).filter { !Self.take($1, $0, &answer) }.map(\.0)
+            }
             let redisHits = answer.hits - localHits
             count(.localHits, localHits)
             count(.redisHits, redisHits)
@@ -40,6 +39,7 @@ extension InferenceService {
         let made = try await vectors(
             of: missing.map { texts[$0] },
             keys: usesCache ? missing.map { keys[$0] } : nil,
+            isBulk: isBulk,
             model
         )
         for (index, vector) in zip(missing, made) { answer.vectors[index] = vector.values }
@@ -48,42 +48,58 @@ extension InferenceService {
     }
 
     /// Has texts embedded, and kept under their keys.
+    ///
+    /// If some fail, the others are still kept. A task that exceeds a server's rate limit then progresses with each
+    /// attempt.
     private func vectors(
         of texts: [String],
         keys: [String]?,
+        isBulk: Bool,
         _ model: String
     ) async throws -> [EmbeddingBatcher.Vector] {
+        typealias Found = Result<(value: EmbeddingBatcher.Vector, isShared: Bool), any Error>
+
         guard !texts.isEmpty else { return [] }
         let (parts, batcher) = (try started(), batcher(model))
-        let made = try await withThrowingTaskGroup(of: (Int, EmbeddingBatcher.Vector, Bool).self) { group in
+        let results = await withTaskGroup(of: (Int, Found).self) { group in
             for (index, text) in texts.enumerated() {
                 group.addTask {
-                    guard let keys else { return (index, try await batcher.vector(ofAny: text), true) }
-                    let found = try await parts.vectors.value(for: keys[index]) { _ in
-                        try await batcher.vector(ofAny: text)
+                    do {
+                        guard let keys else { return (index, .success((try await batcher.vector(ofAny: text), false))) }
+                        let found = try await parts.vectors.value(for: keys[index]) { _ in
+                            try await batcher.vector(ofAny: text)
+                        }
+                        return (index, .success(found))
+                    } catch {
+                        return (index, .failure(error))
                     }
-                    return (index, found.value, found.isShared)
                 }
             }
-            return try await group.reduce(into: [Int: (EmbeddingBatcher.Vector, Bool)]()) { $0[$1.0] = ($1.1, $1.2) }
+            return await group.reduce(into: [Int: Found]()) { $0[$1.0] = $1.1 }
         }
         if let keys {
-            let own = made.filter { !$1.1 }
+            let made = results.compactMapValues { try? $0.get() }
+            let own = made.filter { !$0.value.isShared }
             count(.joined, made.count - own.count)
-            await parts.cache.store(own.map { (keys[$0], VectorBytes.encode($1.0.values)) })
+            let entries = own.map { index, found in (key: keys[index], value: VectorBytes.encode(found.value.values)) }
+            await parts.cache.store(entries, isShared: !isBulk)
         }
-        return texts.indices.compactMap { made[$0]?.0 }
+        // Waiting is free, so it must not hide an error that one of the texts may have caused.
+        for case .failure(let error) in results.values where (error as? ServerOutage)?.mayBeCausedByCall != false {
+            throw error
+        }
+        return try texts.indices.compactMap { try results[$0]?.get().value }
     }
 
     /// One call to an instance.
-    func embedNow(_ texts: [String], model: String) async throws -> [EmbeddingBatcher.Vector] {
-        count(.batches)
-        count(.batchedTexts, texts.count)
-        return try await onSomeInstance(model) { server, _ in
-            let vectors = try await server.embed(texts, model: model).vectors
-            guard vectors.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isFinite) }) else {
-                throw ModelServerError.garbage("a vector is empty or contains non-finite numbers")
+    func embedNow(_ takeTexts: EmbeddingBatcher.Texts, model: String) async throws -> [EmbeddingBatcher.Vector] {
+        try await onSomeInstance(model) { server, attempt in
+            let texts = try takeTexts()
+            if attempt == 1 {
+                count(.batches)
+                count(.batchedTexts, texts.count)
             }
+            let vectors = try await server.embed(texts, model: model).vectors
             return vectors.map { EmbeddingBatcher.Vector(values: $0, instance: server.address) }
         }
     }

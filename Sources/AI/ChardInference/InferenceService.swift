@@ -6,14 +6,17 @@ import Synchronization
 /// Answers prompts, conversations and texts to embed by way of several model servers.
 ///
 /// A request is looked up in the cache, joins an equal one that is under way, or goes to the least busy instance that has
-/// its model and whose breaker is closed; when that instance fails before the answer is whole, the request moves on to
-/// the next. It throws `InferenceError`, or `CancellationError` when its task is cancelled. It connects to nothing before
-/// the first request, and lives until `close()`.
+/// its model and is available; when that instance fails before the answer is whole, the request moves on to the next.
+/// It throws `InferenceError`, `ServerOutage` when the caller should wait, or `CancellationError` when its task is
+/// cancelled. It connects to nothing before the first request, and lives until `close()`.
 package final class InferenceService: Sendable {
     package typealias Listener = @Sendable (InferenceProgress) -> Void
+    /// Gets a problem of the model servers, with its effect on tasks. It is called repeatedly while the problem lasts.
+    package typealias ProblemHandler = @Sendable (_ effect: String, any Error) -> Void
 
     package let configuration: InferenceConfiguration
     let logger: Logger
+    let onProblem: ProblemHandler
     private let redisURL: RedisURL?
     private let parts = Mutex<Parts?>(nil)
     private let counts = Mutex(InferenceMetrics())
@@ -34,19 +37,23 @@ package final class InferenceService: Sendable {
     private let onDenial: RedisDenialHandler?
     /// The instances and options that the log has a warning about.
     let warnedOptions = Mutex<Set<String>>([])
+    /// The keys of the models that instances had before Consul stopped listing them.
+    let formerModels = Mutex<Set<String>>([])
     private let batchers = Mutex<[String: EmbeddingBatcher]>([:])
 
     /// - Parameters:
-    ///   - redis: Where answers and breakers are shared with other workers; nil: nowhere.
+    ///   - redis: Where answers are shared with other workers; nil: nowhere.
     ///   - onCount: Told all that is counted; must not block.
     package init(
         _ configuration: InferenceConfiguration,
         redis: RedisURL?,
         logger: Logger,
         onDenial: RedisDenialHandler? = nil,
+        onProblem: @escaping ProblemHandler = { _, _ in },
         onCount: @escaping @Sendable (InferenceCount, Int) -> Void = { _, _ in }
     ) {
         self.onCount = onCount
+        self.onProblem = onProblem
         self.onDenial = onDenial
         self.configuration = configuration
         instancesInUse = Mutex(configuration.instances)
@@ -68,12 +75,6 @@ package final class InferenceService: Sendable {
         parts?.redis?.close()
     }
 
-    /// What is known of each instance; empty before the first request.
-    package var instances: [InstanceStatus] {
-        guard let pool = parts.withLock({ $0?.pool }) else { return [] }
-        return zip(pool.members, pool.outstanding).map { InstanceStatus($0, outstanding: $1) }
-    }
-
     func count(_ what: InferenceCount, _ amount: Int = 1) {
         guard amount > 0 else { return }
         counts.withLock { $0.add(amount, to: what) }
@@ -85,7 +86,9 @@ package final class InferenceService: Sendable {
     }
 
     func started() throws -> Parts {
-        guard instancesInUse.withLock({ !$0.isEmpty }) else { throw InferenceError.noInstances }
+        guard configuration.isDiscovered || instancesInUse.withLock({ !$0.isEmpty }) else {
+            throw InferenceError.noInstances
+        }
         return parts.withLock { parts in
             if let parts { return parts }
             let made = makeParts()
@@ -115,51 +118,29 @@ package final class InferenceService: Sendable {
         guard isNews else { return }
         parts.withLock { parts in
             guard let old = parts else { return }
+            let departed = old.pool.members.filter { member in !instances.contains { $0.address == member.address } }
+            formerModels.withLock { $0.formUnion(departed.flatMap(\.list.names).map(ModelName.key)) }
             old.watch.cancel()
-            let (pool, watch) = makePool(redis: old.redis)
+            let (pool, watch) = makePool()
             parts?.pool = pool
             parts?.watch = watch
         }
     }
 
-    private func makePool(redis: RedisClient?) -> (InstancePool, Task<Void, Never>) {
-        let channel = configuration.keyPrefix + "breakers"
-        let members = instancesInUse.withLock { $0 }.enumerated().map { number, instance in
-            let store = redis.map {
-                BreakerStore(
-                    redis: $0,
-                    key: configuration.keyPrefix + "breaker:" + instance.address,
-                    channel: channel,
-                    lifetime: configuration.breaker.window + configuration.breaker.openFor * 2 + .seconds(60)
-                )
+    private func makePool() -> (InstancePool, Task<Void, Never>) {
+        let members = instancesInUse.withLock { $0 }.enumerated().map { [onProblem] number, instance in
+            let server = instance.server(configuration.limits)
+            return PoolMember(number: number, server: server, maxCalls: instance.maxCalls, configuration) {
+                onProblem("tasks that need this model server wait in the broker", $0)
             }
-            let breaker = SharedBreaker(
-                name: instance.address,
-                store: store,
-                settings: configuration.breaker,
-                logger: logger
-            )
-            return PoolMember(
-                number: number,
-                server: instance.server(configuration.limits),
-                breaker: breaker,
-                loadTimeout: min(configuration.limits.beginning, configuration.limits.total)
-            )
         }
         let pool = InstancePool(members)
-        let watch = HealthWatch(
-            pool: pool,
-            interval: configuration.healthInterval,
-            redis: redisURL,
-            channel: channel,
-            logger: logger
-        )
-        return (pool, Task { await watch.run() })
+        return (pool, Task { [interval = configuration.healthInterval] in await pool.watch(every: interval) })
     }
 
     private func makeParts() -> Parts {
         let redis = redisURL.map { RedisClient(url: $0, options: .init(onDenial: onDenial)) }
-        let (pool, watch) = makePool(redis: redis)
+        let (pool, watch) = makePool()
         return Parts(
             pool: pool,
             cache: ResponseCache(

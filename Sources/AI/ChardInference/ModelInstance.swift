@@ -6,6 +6,9 @@ package struct ModelInstance: Sendable, Hashable {
     package enum API: String, Sendable, CaseIterable {
         case ollama
         case openai
+
+        /// Ollama answers one request at a time, and a second one in its queue keeps it busy. The others batch.
+        var defaultMaxCalls: Int? { self == .ollama ? 2 : nil }
     }
 
     /// Without a slash at the end and without credentials; for `openai` with its version: `http://host:8000/v1`.
@@ -14,11 +17,14 @@ package struct ModelInstance: Sendable, Hashable {
     /// Sent as `Authorization: Bearer …`.
     package var key: String?
     package var client = HTTPClientSettings()
+    /// How many calls it may have in flight, from all workers. Nil for no bound.
+    package var maxCalls: Int?
 
     package init(address: String, api: API = .ollama, key: String? = nil) {
         self.address = address
         self.api = api
         self.key = key
+        maxCalls = api.defaultMaxCalls
     }
 
     /// The client for it.

@@ -1,3 +1,4 @@
+import ChardHTTP
 import Synchronization
 
 /// Lets equal requests share one piece of work.
@@ -21,6 +22,8 @@ final class SingleFlight<Value: Sendable, News: Sendable>: Sendable {
         var task: Task<Void, Never>?
         var waiters: [Int: Waiter] = [:]
         var latest: News?
+        /// The task for which the work waits for a server's turn.
+        let leader = ServerCalls.caller
     }
 
     private let flights = Mutex<[String: Flight]>([:])
@@ -33,10 +36,16 @@ final class SingleFlight<Value: Sendable, News: Sendable>: Sendable {
     ///   - work: Gets a function by which it reports.
     func value(for key: String, listener: Listener? = nil, _ work: @escaping Work) async throws -> Shared {
         let number = lastNumber.wrappingAdd(1, ordering: .relaxed).newValue
+        var unfollow: (@Sendable () -> Void)?
+        defer { unfollow?() }
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
                 let isNew = join(key, number, continuation, listener)
-                if isNew { start(key, number, work) }
+                if isNew {
+                    start(key, number, work)
+                } else if let leader = flights.withLock({ $0[key]?.leader }) {
+                    unfollow = ServerCalls.caller?.follow(leader)
+                }
                 // A cancellation from before the joining found nobody who could leave.
                 if Task.isCancelled { leave(key, number) }
             }

@@ -31,6 +31,8 @@ package struct VectorError: Error, Sendable, Hashable, CustomStringConvertible {
 
     package let kind: Kind
     package let description: String
+    /// The failed request, if the store is unreachable.
+    private(set) var request: ServiceError?
 
     package init(_ kind: Kind, _ description: String) {
         self.kind = kind
@@ -66,6 +68,7 @@ package struct VectorError: Error, Sendable, Hashable, CustomStringConvertible {
         switch error.code {
         case .unreachable, .timedOut, .refused(500...504), .refused(507), .refused(429):
             self.init(.unreachable(store: store), "vector store \(store): \(error)")
+            request = error
         default: self.init(.refused(store: store), "vector store \(store): \(error)")
         }
     }

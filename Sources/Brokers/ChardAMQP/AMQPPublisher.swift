@@ -10,6 +10,36 @@ import Synchronization
 package final class AMQPPublisher: Sendable {
     private let shared: SharedInbox
     private let reactor: Reactor
+    /// Nil in the spare publisher itself.
+    private let spare: Spare?
+
+    /// A second connection for calls, which is opened when the first call needs it.
+    ///
+    /// During an alarm, the broker stops reading a connection at its first message, and only then says so. A call must
+    /// therefore never follow an unconfirmed message, or it could hang until the alarm ends.
+    private final class Spare: Sendable {
+        private let make: @Sendable () -> AMQPPublisher
+        private let state = Mutex<(publisher: AMQPPublisher?, isStopped: Bool)>((nil, false))
+
+        init(_ make: @escaping @Sendable () -> AMQPPublisher) { self.make = make }
+
+        func submit(_ call: AMQPPublisherLoop.Call) {
+            let publisher = state.withLock { state in
+                if state.publisher == nil, !state.isStopped { state.publisher = make() }
+                return state.publisher
+            }
+            guard let publisher else { return call.fail(AMQPPublisherLoop.stopped) }
+            publisher.submit([.perform(call)])
+        }
+
+        func stop() {
+            let publisher = state.withLock { state in
+                state.isStopped = true
+                return state.publisher
+            }
+            publisher?.stop()
+        }
+    }
 
     /// Lets the thread and the handle share the inbox without holding each other.
     final class SharedInbox: Sendable {
@@ -29,17 +59,33 @@ package final class AMQPPublisher: Sendable {
     ///
     /// - Parameter marked: What becomes of a message's properties when it is sent again without an answer to the first,
     ///   which may have arrived; unchanged by default.
-    package init(
+    package convenience init(
         urls: [BrokerURL],
         options: AMQPOptions,
         logger: Logger,
         marked: @escaping @Sendable (_ properties: [UInt8]) -> [UInt8] = { $0 }
     ) {
+        let spare = Spare {
+            var spareOptions = options
+            spareOptions.connectionName += " (queue operations)"
+            return AMQPPublisher(urls: urls, options: spareOptions, logger: logger, marked: marked, spare: nil)
+        }
+        self.init(urls: urls, options: options, logger: logger, marked: marked, spare: spare)
+    }
+
+    private init(
+        urls: [BrokerURL],
+        options: AMQPOptions,
+        logger: Logger,
+        marked: @escaping @Sendable (_ properties: [UInt8]) -> [UInt8],
+        spare: Spare?
+    ) {
         let shared = SharedInbox()
         self.shared = shared
+        self.spare = spare
         reactor = Reactor(name: "amqp-publisher") { _ in
             let session = AMQPSession(urls: urls, options: options, logger: logger)
-            return [AMQPPublisherLoop(session, inbox: shared, marked: marked, logger: logger)]
+            return [AMQPPublisherLoop(session, inbox: shared, marked: marked, logger: logger) { spare?.submit($0) }]
         }
     }
 
@@ -94,8 +140,11 @@ package final class AMQPPublisher: Sendable {
     /// Runs `body` on the connection's thread with an open channel, e.g. to declare a queue.
     ///
     /// `body` may wait for the broker's answers, and for nothing else. The channel is closed afterwards.
+    ///
+    /// - Parameter onAnyConnection: Whether the call uses a second connection while messages are unconfirmed or blocked.
     package func perform<Value: Sendable>(
         timeout: Duration = .seconds(20),
+        onAnyConnection: Bool = false,
         _ body: @escaping @Sendable (AMQPConnection, _ channel: UInt16) throws(AMQPError) -> Value
     ) async throws(AMQPError) -> Value {
         let deadline = MonotonicTime.now.advanced(by: timeout)
@@ -103,7 +152,7 @@ package final class AMQPPublisher: Sendable {
             (continuation: CheckedContinuation<Result<Value, AMQPError>, Never>) in
             submit([
                 .perform(
-                    AMQPPublisherLoop.Call(deadline: deadline) {
+                    AMQPPublisherLoop.Call(deadline: deadline, mayUseSpare: onAnyConnection) {
                         (connection, channel) throws(AMQPError) -> @Sendable () -> Void in
                         do throws(AMQPError) {
                             let value = try body(connection, channel)
@@ -125,6 +174,7 @@ package final class AMQPPublisher: Sendable {
     package func stop() {
         shared.isStopped.store(true, ordering: .releasing)
         reactor.stop()
+        spare?.stop()
     }
 
     private func submit(_ requests: [AMQPPublisherLoop.Request]) {

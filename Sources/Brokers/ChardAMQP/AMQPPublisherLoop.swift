@@ -18,16 +18,20 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
 
     struct Call: Sendable {
         var deadline: MonotonicTime
+        /// Whether it may go to the spare connection, because it needs nothing of this one.
+        var mayUseSpare: Bool
         /// Makes the call and returns what tells the caller; throws only when the connection is to be given up.
         var make: @Sendable (AMQPConnection, UInt16) throws(AMQPError) -> @Sendable () -> Void
         var fail: @Sendable (AMQPError) -> Void
 
         init(
             deadline: MonotonicTime,
+            mayUseSpare: Bool,
             make: @escaping @Sendable (AMQPConnection, UInt16) throws(AMQPError) -> @Sendable () -> Void,
             fail: @escaping @Sendable (AMQPError) -> Void
         ) {
             self.deadline = deadline
+            self.mayUseSpare = mayUseSpare
             self.make = make
             self.fail = fail
         }
@@ -68,11 +72,14 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     }
 
     static let stopped = AMQPError(.invalid, attempt: "publishing", reason: "the publisher was stopped")
+        .affectingAllMessages
     /// A call may also use the next number.
     private static let callChannel: UInt16 = 2
     private static let window = 10_000
     /// Bytes that are sent at once.
     private static let together = 65_536
+    /// After this many bytes, the connection is read. A blocked connection takes only as much as its buffers hold.
+    private static let bytesPerTurn = 262_144
     private static let deadlineCheck: Int64 = 100_000_000
 
     private let session: AMQPSession
@@ -80,6 +87,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     private let logger: Logger
     private let inbox: AMQPPublisher.SharedInbox
     private let marked: @Sendable ([UInt8]) -> [UInt8]
+    private let passToSpare: (Call) -> Void
     private var channel = AMQPConfirmChannel(numbers: (1, 4))
     private var waiting: Deque<Request> = []
     private var inFlight: Deque<InFlight> = []
@@ -93,6 +101,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     /// That of the last one that came back. The broker returns messages in the order in which it got them.
     private var returnedTag: UInt64 = 0
     private var isBlocked: String?
+    /// Whether the last turn has stopped sending at `bytesPerTurn`.
+    private var hasMoreToSend = false
+    /// Whether the last connection has stopped taking data, which an alarm may have caused.
+    private var hasStalled = false
     private var lastError: AMQPError?
     private var nextDeadlineCheck = MonotonicTime(nanoseconds: 0)
 
@@ -100,9 +112,11 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         _ session: AMQPSession,
         inbox: AMQPPublisher.SharedInbox,
         marked: @escaping @Sendable ([UInt8]) -> [UInt8],
-        logger: Logger
+        logger: Logger,
+        passToSpare: @escaping (Call) -> Void
     ) {
         self.session = session
+        self.passToSpare = passToSpare
         self.marked = marked
         self.logger = logger
         self.inbox = inbox
@@ -116,7 +130,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             defer { queue.removeAll() }
             return queue
         }
-        waiting.append(contentsOf: requests)
+        waiting.append(contentsOf: isBlocked == nil ? requests : requests.filter { !endsWhileBlocked($0) })
         // The broker may be back while the backoff still runs. Publishes keep it, since a whole fleet sends them.
         if session.connection == nil, requests.contains(where: \.isCall) { session.hurry() }
         var deadline = MonotonicTime.distantFuture
@@ -124,9 +138,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         if session.connection != nil || !waiting.isEmpty || !inFlight.isEmpty {
             deadline = session.turn(now: now, ready: ready)
         }
+        hasMoreToSend = false
         if let connection = session.connection { send(on: connection) }
         // A call may have read confirms.
-        return min(session.connection?.hasInput == true ? now : deadline, dropOverdue(now))
+        return min(hasMoreToSend || session.connection?.hasInput == true ? now : deadline, dropOverdue(now))
     }
 
     func shutDown() {
@@ -149,12 +164,25 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             try sendWaiting(on: connection)
             try connection.flushPublishes()
         } catch {
+            hasStalled = error.code == .timedOut
             session.lose(error)
         }
     }
 
+    /// Sends a small message that no queue receives before any other. The broker's notice of an alarm is not read while
+    /// a message that exceeds the socket's buffers is being written, so every attempt with that one would stall.
+    private func probeForAlarm() {
+        var probe = BrokerMessage(exchange: "", routingKey: "chard.nowhere", mandatory: false, properties: [], body: [0])
+        probe.waitsForRoom = false
+        let deadline = MonotonicTime.now.advanced(by: session.options.answerTimeout)
+        waiting.prepend(.publish(Publish(message: probe, deadline: deadline) { _ in }))
+    }
+
     private func sendWaiting(on connection: AMQPConnection) throws(AMQPError) {
+        var sentBytes = 0
         while let next = waiting.first {
+            hasMoreToSend = sentBytes >= Self.bytesPerTurn
+            if hasMoreToSend { return }
             switch next {
             case .publish(let publish):
                 if joinsEarlierAttempt(publish) {
@@ -173,12 +201,37 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
                 let refusal = try exchanges.refusal(of: exchange, on: connection, channel: Self.callChannel)
                 waiting.removeFirst()
                 if let refusal { publish.done(refusal) } else { try send(publish, on: connection) }
+                sentBytes += publish.message.properties.count + publish.message.body.count
+            case .perform(let call) where call.mayUseSpare && !inFlight.isEmpty:
+                waiting.removeFirst()
+                passToSpare(call)
             case .perform(let call):
                 waiting.removeFirst()
                 try connection.flushPublishes()
                 try perform(call, on: connection)
             }
         }
+    }
+
+    /// Ends or passes on a request that must not wait for the end of an alarm. Returns false for any other.
+    private func endsWhileBlocked(_ request: Request) -> Bool {
+        switch request {
+        case .publish(let publish) where !publish.message.waitsForRoom:
+            if joinsEarlierAttempt(publish) { return true }
+            var error = overdueError()
+            error.wasNotSent = !publish.isRepeated
+            publish.done(error)
+        case .perform(let call) where call.mayUseSpare: passToSpare(call)
+        case .publish, .perform: return false
+        }
+        return true
+    }
+
+    /// Fails a message that was sent. The broker may still confirm it, and another attempt then shares that outcome.
+    private func failUnconfirmed(at index: Int) {
+        inFlight[index].isSettled = true
+        overdue.add(inFlight[index].publish.message, tag: firstTag + UInt64(index))
+        inFlight[index].publish.done(overdueError())
     }
 
     private func joinsEarlierAttempt(_ publish: Publish) -> Bool {
@@ -253,9 +306,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             return true
         }
         for index in inFlight.indices where !inFlight[index].isSettled && inFlight[index].publish.deadline <= now {
-            inFlight[index].isSettled = true
-            overdue.add(inFlight[index].publish.message, tag: firstTag + UInt64(index))
-            inFlight[index].publish.done(overdueError())
+            failUnconfirmed(at: index)
         }
         changeSilentBroker(now)
         return nextDeadlineCheck
@@ -292,6 +343,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         try channel.open(on: connection)
         exchanges.forget()
         sendAgain()
+        if exchange(&hasStalled, with: false) { probeForAlarm() }
         isBlocked = nil
         lastError = nil
     }
@@ -337,6 +389,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             isBlocked = reason
             inbox.setBlocked(true)
             logger.warning("the broker has blocked publishing: \(reason); messages will wait until it is unblocked")
+            for index in inFlight.indices where !inFlight[index].isSettled {
+                if !inFlight[index].publish.message.waitsForRoom { failUnconfirmed(at: index) }
+            }
+            waiting = Deque(exchange(&waiting, with: []).filter { !endsWhileBlocked($0) })
         case .unblocked:
             isBlocked = nil
             inbox.setBlocked(false)
@@ -356,6 +412,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
 
     func sessionDidLose(_ error: AMQPError) {
         lastError = error
+        isBlocked = nil
         inbox.setBlocked(false)
     }
 

@@ -29,11 +29,22 @@ public struct AMQPError: Error, Sendable, CustomStringConvertible, CustomDebugSt
     public let attempt: String
     /// What is wrong and, where known, how to mend it.
     public let reason: String
+    /// Whether the state of the server or of the client is the cause, so that any other message would fail too.
+    package private(set) var affectsAllMessages = false
+    /// Whether the message has certainly not left this process. False if that is unknown.
+    package var wasNotSent = false
 
     public init(_ code: Code, attempt: String, reason: String) {
         self.code = code
         self.attempt = attempt
         self.reason = reason
+    }
+
+    /// The same error, with `affectsAllMessages` set.
+    package var affectingAllMessages: AMQPError {
+        var error = self
+        error.affectsAllMessages = true
+        return error
     }
 
     public var description: String { "\(attempt): \(reason)" }

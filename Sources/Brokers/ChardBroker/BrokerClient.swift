@@ -26,7 +26,8 @@ package protocol BrokerClient: QueueCalls {
 
 /// Runs queue operations on a broker connection, from any Swift task.
 package protocol QueueCalls: Sendable {
-    /// Runs `body` on the connection's thread, where it may wait only for the broker.
+    /// Runs `body` on a connection's thread, where it may wait only for the broker. A client's calls also work while the
+    /// broker blocks its messages.
     ///
     /// Messages that `body` takes and does not acknowledge return to their positions in the queue afterwards.
     func perform<Value: Sendable>(

@@ -1,3 +1,5 @@
+import CeleryProtocol
+
 /// A message to publish.
 package struct BrokerMessage: Sendable {
     /// Why it is published. A full broker should accept all but a sender's, or workers could not empty the queues.
@@ -21,6 +23,10 @@ package struct BrokerMessage: Sendable {
     package var properties: [UInt8]
     package var body: [UInt8]
     package var cause = Cause.sender
+    /// When a delayed message is due. A broker with exact delays sorts by it, because each delay is a little off.
+    package var eta: Timestamp?
+    /// Whether it waits while the broker blocks publishers. If not, it fails at once with `blocked`.
+    package var waitsForRoom = true
 
     package init(
         exchange: String,

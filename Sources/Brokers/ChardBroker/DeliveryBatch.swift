@@ -4,8 +4,11 @@
 package final class DeliveryBatch: Sendable {
     package let bytes: [UInt8]
     package let deliveries: [BrokerDelivery]
+    /// An object that is released with the batch.
+    private let attachment: (any AnyObject & Sendable)?
 
-    package init(bytes: [UInt8], deliveries: [BrokerDelivery]) {
+    package init(bytes: [UInt8], deliveries: [BrokerDelivery], attachment: (any AnyObject & Sendable)? = nil) {
+        self.attachment = attachment
         self.bytes = bytes
         self.deliveries = deliveries
     }

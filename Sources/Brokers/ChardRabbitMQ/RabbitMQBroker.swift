@@ -40,7 +40,7 @@ package final class RabbitMQBroker: Broker {
     }
 
     package func wait(for delay: Duration) -> Duration {
-        DelayQueue.level(of: delay).map { .seconds(1 << $0) } ?? .zero
+        DelayQueue.level(endingBefore: delay).map { .milliseconds(DelayQueue.milliseconds($0)) } ?? .zero
     }
 
     func publisher(name: String, logger: Logger) -> AMQPPublisher {

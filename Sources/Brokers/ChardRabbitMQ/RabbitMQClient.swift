@@ -23,7 +23,8 @@ final class RabbitMQClient: BrokerClient {
         timeout: Duration,
         _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
     ) async throws(BrokerError) -> Value {
-        try await publisher.perform(timeout: timeout) { (connection, channel) throws(BrokerError) in
+        try await publisher.perform(timeout: timeout, onAnyConnection: true) {
+            (connection, channel) throws(BrokerError) in
             try body(RabbitMQQueues(connection, channel: channel))
         }
     }

@@ -10,7 +10,7 @@ final class RabbitMQConnection: BrokerConnection {
     /// The prefetch limit on a gate, which forwards to its queue whatever no consumer takes at once.
     ///
     /// The limit can be high, because these messages leave the worker within seconds.
-    private static let gatePrefetch: UInt16 = 1000
+    private static let gatePrefetch: UInt16 = 5000
     /// How long gates are not consumed after such a consumer has failed to start.
     private static let gateRetryDelay = Duration.seconds(3600)
 

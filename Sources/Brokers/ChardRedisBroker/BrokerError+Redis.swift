@@ -17,10 +17,10 @@ extension BrokerError {
     init(redisReply line: String, attempt: String) {
         let text = line.firstRange(of: " script: ").map { String(line[..<$0.lowerBound]) } ?? line
         guard let (kind, advice) = Self.diagnose(line) else {
-            self.init(kind: .unavailable, attempt: attempt, reason: text)
+            self = BrokerError(kind: .unavailable, attempt: attempt, reason: text)
             return
         }
-        self.init(kind: kind, attempt: attempt, reason: "\(text); \(advice)")
+        self = BrokerError(kind: kind, attempt: attempt, reason: "\(text); \(advice)").affectingAllMessages
     }
 
     /// The kind of an error that Redis is known to report, and what the operator can do about it.
@@ -70,6 +70,7 @@ extension BrokerError {
 
     /// The lease's session is about to restore it, or to find that its messages are back in their queues.
     static let leaseMissing = BrokerError(kind: .refused, attempt: "moving a message", reason: "its lease has ended")
+        .affectingAllMessages
 
     static func formerMaster(_ url: BrokerURL) -> BrokerError {
         BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "the sentinels have chosen a new master")

@@ -221,6 +221,7 @@ final class RedisPublisher {
         call.add(RedisLease.recordEnd(for: queue))
         call.add(Self.millisecondsRoundedUp(item.delay))
         call.add(timeout + min(Self.maxRestoreLeadSeconds, timeout / 2))
+        call.add(item.message.eta.map { String($0.microsecondsSince1970) } ?? "")
         closePush()
         link.append(call)
         pendingReplies.append(.push(indices: [index], queue: queue))

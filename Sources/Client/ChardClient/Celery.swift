@@ -67,14 +67,7 @@ public final class Celery: Sendable {
         onDenial = { [denials] in denials.record($0) }
         let url = stores == nil ? configuration.resultBackend.url : nil
         results = url.map { [onDenial] url in
-            let isBroker = configuration.broker.urls.contains { $0.redis?.endpoint == url.endpoint }
-            return RedisResults(
-                configuration.resultBackend,
-                url: url,
-                keys: configuration.encryption.keys,
-                isBroker: isBroker,
-                onDenial: onDenial
-            )
+            RedisResults(configuration.resultBackend, url: url, keys: configuration.encryption.keys, onDenial: onDenial)
         }
         let storeURL = stores == nil && configuration.isStoreInBroker ? configuration.store.url : nil
         brokerStore = storeURL.map { [onDenial] url in
@@ -82,7 +75,6 @@ public final class Celery: Sendable {
                 configuration.store,
                 url: url,
                 keys: configuration.encryption.keys,
-                isBroker: true,
                 holdsResults: false,
                 onDenial: onDenial
             )
@@ -318,6 +310,7 @@ public final class Celery: Sendable {
         publisherBox.withLock { box in
             if let box { return box }
             let new = broker.client(name: "chard publisher", logger: logger)
+            new.onBlocking { [alarm = brokerAlarm] in alarm.setActive($0) }
             box = new
             return new
         }

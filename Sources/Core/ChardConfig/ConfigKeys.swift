@@ -113,11 +113,13 @@ public enum ConfigKeys {
 
     /// The environment variable of the setting with that path, unless its key names another.
     public static func environmentName(of path: String) -> String {
-        var name = "CHARD_"
-        for scalar in path.unicodeScalars {
-            let kept = scalar.isASCII && (scalar.properties.isAlphabetic || scalar.properties.numericType != nil)
-            name += kept ? String(scalar).uppercased() : "_"
+        let bytes = path.unicodeScalars.map { scalar -> UInt8 in
+            switch scalar {
+            case "A"..."Z", "0"..."9": UInt8(ascii: scalar)
+            case "a"..."z": UInt8(ascii: scalar) - UInt8(ascii: "a") + UInt8(ascii: "A")
+            default: UInt8(ascii: "_")
+            }
         }
-        return name
+        return "CHARD_" + String(decoding: bytes, as: UTF8.self)
     }
 }

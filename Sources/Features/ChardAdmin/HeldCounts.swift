@@ -32,6 +32,8 @@ package struct HeldCounts: Sendable {
         package var waitingForSlot = 0
         /// Tasks that wait for a rate limit or a throttle.
         package var waitingForRate = 0
+        /// Tasks that are parked until a model server or a vector store has a turn for them.
+        package var waitingForServer = 0
         /// Tasks that are parked for fairness, or for a throttle that has room. The monitor counts them as ready
         /// messages of their queue.
         package var waitingForWorker = 0
@@ -40,7 +42,7 @@ package struct HeldCounts: Sendable {
         /// Tasks that have a slot, or whose pause has ended, and that only need a worker.
         package var released = 0
 
-        package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
+        package var waitingForLimit: Int { waitingForSlot &+ waitingForRate &+ waitingForServer }
         /// All held tasks that the monitor does not count as ready messages.
         package var total: Int { paused &+ waitingForLimit &+ released }
 
@@ -48,6 +50,7 @@ package struct HeldCounts: Sendable {
             switch reason {
             case .slot: waitingForSlot &+= count
             case .rate, .throttle: waitingForRate &+= count
+            case .server: waitingForServer &+= count
             case .worker:
                 waitingForWorker &+= count
                 backlogs.insert(queue)
@@ -61,6 +64,8 @@ package struct HeldCounts: Sendable {
     package var pauses: [Paused] = []
     /// The lines, the longest first.
     package var lines: [Line] = []
+    /// The servers that tasks wait for, by queue.
+    package var bottlenecks: [String: [Bottleneck]] = [:]
     package private(set) var queues: [String: Counts] = [:]
     /// The holding queues and turn queues that these counts include.
     package private(set) var counted: Set<String> = []
@@ -167,7 +172,9 @@ package struct HeldCounts: Sendable {
     /// Merges the lines of each key, which has one for each priority and one for its due tasks, and puts the longest
     /// first.
     private static func merged(_ lines: [Line]) -> [Line] {
-        let groups = Dictionary(grouping: lines) { [$0.queue, $0.task, $0.key, $0.reason.rawValue] }
+        let groups = Dictionary(grouping: lines) { line in
+            [line.queue, line.task, line.key, line.reason == .server ? line.reasonText : line.reason.rawValue]
+        }
         let merged = groups.values.map { group in
             var line = group[0]
             line.count = group.reduce(0) { $0 &+ $1.count }
@@ -179,9 +186,17 @@ package struct HeldCounts: Sendable {
         }
     }
 
+    /// Each server that tasks wait for, with their queues, in the order of the servers' names.
+    package var queuesByBottleneck: [(bottleneck: Bottleneck, queues: [String])] {
+        let pairs = bottlenecks.flatMap { queue, servers in servers.map { (bottleneck: $0, queue: queue) } }
+        return Dictionary(grouping: pairs, by: \.bottleneck)
+            .map { (bottleneck: $0.key, queues: $0.value.map(\.queue).sorted()) }
+            .sorted { $0.bottleneck.storedName < $1.bottleneck.storedName }
+    }
+
     package subscript(queue: String) -> Counts { queues[queue] ?? Counts() }
 
-    package var isEmpty: Bool { pauses.isEmpty && lines.isEmpty }
+    package var isEmpty: Bool { pauses.isEmpty && lines.isEmpty && bottlenecks.isEmpty }
     package var paused: Int { queues.values.reduce(0) { $0 &+ $1.paused } }
     package var waitingForLimit: Int { queues.values.reduce(0) { $0 &+ $1.waitingForLimit } }
 }

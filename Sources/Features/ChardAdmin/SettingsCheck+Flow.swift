@@ -30,6 +30,7 @@ extension SettingsCheck {
             (counts.paused, "paused"),
             (counts.waitingForSlot, "waiting for a slot"),
             (counts.waitingForRate, "waiting for a rate limit"),
+            (counts.waitingForServer, "waiting for a server"),
             (counts.waitingForWorker, "waiting for their turn"),
             (counts.released, "released and waiting for a worker"),
         ]

@@ -1,6 +1,7 @@
 import CeleryWorker
 
-/// Excludes the tasks that more replicas cannot help with: those of a paused queue, and those parked for a limit.
+/// Excludes the tasks that more replicas cannot help with: those of a paused queue, those parked for a limit, and those
+/// that wait for a server.
 enum HoldGauge {
     /// Adds the paused and parked tasks of a service's queues to its sample.
     ///
@@ -8,6 +9,7 @@ enum HoldGauge {
     ///   - names: The queues of the service.
     ///   - all: The queues of the virtual host, by name.
     ///   - paused: The queues that are paused as a whole.
+    ///   - heldUp: The queues whose whole backlog waits for a server.
     ///   - backlogs: The holding queues whose tasks wait only for a worker.
     /// - Returns: The holding queues and turn queues that were counted as backlog.
     @discardableResult
@@ -15,6 +17,7 @@ enum HoldGauge {
         _ names: [String],
         of all: [String: QueueMetrics],
         paused: Set<String>,
+        heldUp: Set<String> = [],
         backlogs: Set<String> = [],
         to sample: inout ServiceSample
     ) -> [QueueMetrics] {
@@ -36,6 +39,10 @@ enum HoldGauge {
             let waitingForWorker = backlogQueues.reduce(ready(turnQueue)) { $0 + ready($1) }
             if paused.contains(name) {
                 pausedTasks += ready(name) + held + waitingForWorker
+                continue
+            }
+            if heldUp.contains(name) {
+                parkedTasks += ready(name) + held + waitingForWorker
                 continue
             }
 

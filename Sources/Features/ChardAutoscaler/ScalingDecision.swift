@@ -39,7 +39,11 @@ struct ScalingDecision: Sendable, Hashable {
         } else {
             shrink(sample, rules, history, now)
             let held = (sample.paused ?? 0) + (sample.parked ?? 0)
-            if held > 0 { reason += "; more replicas would not help \(ScalingNeed.text(held)) paused or parked tasks" }
+            if let servers = sample.serverWait?.servers {
+                reason += "; more replicas would not help the tasks that wait for \(servers.joined(separator: ", "))"
+            } else if held > 0 {
+                reason += "; more replicas would not help \(ScalingNeed.text(held)) paused or parked tasks"
+            }
         }
     }
 

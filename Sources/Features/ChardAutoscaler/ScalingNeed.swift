@@ -22,14 +22,15 @@ struct ScalingNeed: Sendable, Hashable {
     }
 
     /// How much of its slots a replica is to use.
-    private static let headroom = 0.8
+    static let headroom = 0.8
 
     init(_ service: AutoscaleSettings.Service, _ sample: ServiceSample) {
         let rules = service.rules
-        let demands = [
-            Self.cpu(rules, sample), Self.memory(rules, sample), Self.active(rules, sample),
-            Self.backlog(service, sample), Self.latency(service, sample), Self.parked(sample),
-        ].compactMap { $0 }.filter { $0.replicas > sample.replicas }
+        // Each new replica would take its share of the tasks that wait for a server, and be as loaded as the others.
+        let countsLoad = sample.serverWait?.hasOtherWork ?? true
+        let load = countsLoad ? [Self.cpu(rules, sample), Self.memory(rules, sample), Self.active(rules, sample)] : []
+        let waiting = [Self.backlog(service, sample), Self.latency(service, sample), Self.parked(sample)]
+        let demands = (load + waiting).compactMap { $0 }.filter { $0.replicas > sample.replicas }
         demand = demands.max { $0.replicas < $1.replicas }
         fewest = Self.fewest(rules, sample)
     }
@@ -154,12 +155,15 @@ struct ScalingNeed: Sendable, Hashable {
         }
         // Idle processes need some time of processors, too.
         // Messages that are held, such as those put off by a rate limit, would go back and call for a replica again.
-        guard length + arriving + busy + (sample.held ?? 0) + (sample.parked ?? 0) > 0 else { return .replicas(0) }
+        guard length + arriving + busy + (sample.held ?? 0) + (sample.parked ?? 0) > 0 || sample.serverWait != nil else {
+            return .replicas(0)
+        }
+        let working = busy - (sample.serverWait?.running ?? 0)
         let needs: [Double] = [
             1,
-            busy / slots / headroom,
+            working / slots / headroom,
             rules.cpu.map { Double(sample.running) * (sample.cpu ?? 0) / $0.target } ?? 0,
-            rules.active.map { busy / $0 } ?? 0,
+            rules.active.map { working / $0 } ?? 0,
         ]
         return .replicas(ceiling(needs.max() ?? 1))
     }

@@ -1,5 +1,14 @@
 /// What one look at a service has shown. A figure that is nil could not be learnt.
 struct ServiceSample: Sendable, Hashable {
+    /// What it means for a service that some of its queues wait for servers.
+    struct ServerWait: Sendable, Hashable {
+        var servers: [String]
+        /// The running tasks of those queues that call or wait for a server.
+        var running: Double
+        /// Whether tasks of the service's other queues are running.
+        var hasOtherWork: Bool
+    }
+
     /// How many replicas there shall be.
     var replicas: Int
     /// How many of them run.
@@ -33,8 +42,9 @@ struct ServiceSample: Sendable, Hashable {
     var held: Double?
     /// Tasks of queues that are paused as a whole. They need no replica.
     var paused: Double?
-    /// Tasks in holding queues. More replicas do not help them, but only a worker can release them.
+    /// Tasks in holding queues, and in queues that wait for a server. More replicas do not help them, but they need one.
     var parked: Double?
+    var serverWait: ServerWait?
     /// Tasks that run, in all workers.
     var busy: Double?
     /// Tasks that one replica can run at once.

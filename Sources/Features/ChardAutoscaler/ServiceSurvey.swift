@@ -26,6 +26,8 @@ struct ServiceSurvey: Sendable {
     private var knowsPauses = false
     /// The holding queues of fairness, kept in the same way.
     private var backlogs: Set<String> = []
+    /// The servers that each queue's tasks wait for, kept in the same way.
+    private var bottlenecks: [String: [Bottleneck]] = [:]
 
     init(_ celery: Celery, _ settings: AutoscaleSettings, _ platform: any ScalingPlatform) {
         self.celery = celery
@@ -45,7 +47,11 @@ struct ServiceSurvey: Sendable {
         async let lines = try? withTimeout(.seconds(2), "reading parked tasks") { [celery] in
             try await FlowControl(celery).backlogs()
         }
+        async let servers = try? withTimeout(.seconds(2), "reading the servers that tasks wait for") { [celery] in
+            try await FlowControl(celery).bottlenecks()
+        }
         backlogs = await lines ?? backlogs
+        bottlenecks = await servers ?? bottlenecks
         if let pauses = await pauses {
             (paused, knowsPauses) = (Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)), true)
         }
@@ -60,10 +66,20 @@ struct ServiceSurvey: Sendable {
             var sample = ServiceSample(replicas: workload.replicas, running: workload.running)
             (sample.update, sample.placeProblem) = (workload.update, workload.placeProblem)
             describeEnd(service, workload, &sample)
+            let own = (readings ?? []).filter { !Set($0.queues).isDisjoint(with: service.queues) }
             if let all = metrics {
-                let flowing = service.queues.filter { !paused.contains($0) }
+                let active = service.queues.filter { !paused.contains($0) }
+                let heldUp = ServerGauge.add(active, bottlenecks: bottlenecks, workers: own, to: &sample)
+                let flowing = active.filter { !heldUp.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
-                let parked = HoldGauge.add(service.queues, of: all, paused: paused, backlogs: backlogs, to: &sample)
+                let parked = HoldGauge.add(
+                    service.queues,
+                    of: all,
+                    paused: paused,
+                    heldUp: heldUp,
+                    backlogs: backlogs,
+                    to: &sample
+                )
                 self.queues.addAges(of: parked, to: &sample, now: now, time: WallClock.seconds)
                 HoldGauge.addFetched(service.queues, of: all, to: &sample)
                 if !knowsPauses { sample.paused = nil }
@@ -71,7 +87,6 @@ struct ServiceSurvey: Sendable {
                 sample.missing.append(queues.problem ?? "management.url is not set")
             }
             if let readings {
-                let own = readings.filter { !Set($0.queues).isDisjoint(with: service.queues) }
                 let consumers = service.queues.reduce(into: [String: Int]()) { $0[$1] = metrics?[$1]?.consumers }
                 sample.add(own, cpuLimit: workload.cpuLimit, consumersByQueue: consumers)
                 if let namespace = workload.pods?.client.namespace {

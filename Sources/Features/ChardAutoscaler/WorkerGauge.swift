@@ -11,6 +11,10 @@ struct WorkerGauge: Sendable {
         /// Tasks that can run at once.
         var slots = 1.0
         var running: Double?
+        /// By queue: the slots, the running tasks, and those of them that call or wait for a bounded or absent server.
+        var slotsByQueue: [String: Double] = [:]
+        var runningByQueue: [String: Double] = [:]
+        var atServers: [String: Double] = [:]
         /// Seconds that the tasks which run now may take, at most; infinite: one of them has no limit.
         var timeLimit: Double?
         /// Processors in use, since the last look.
@@ -63,6 +67,9 @@ struct WorkerGauge: Sendable {
             let reports = own?["slots"]?[QueueCatalogue.processQueue]?.doubleValue ?? 0
             reading.slots = max(1, (stats["pool"]?["max-concurrency"]?.doubleValue ?? 1) - reports)
             reading.running = own?["running"]?.doubleValue
+            reading.slotsByQueue = Self.counts(own?["slots"])
+            reading.runningByQueue = Self.counts(own?["running-by-queue"])
+            reading.atServers = Self.counts(own?["at-servers"])
             if let limit = own?["time-limit"] { reading.timeLimit = limit.doubleValue ?? .infinity }
             reading.processors = machine?["processors"]?.doubleValue
             if let cpu = machine?["cpu_seconds"]?.doubleValue {
@@ -80,6 +87,11 @@ struct WorkerGauge: Sendable {
         }
         last = next
         return readings
+    }
+
+    private static func counts(_ value: CeleryValue?) -> [String: Double] {
+        let pairs = (value?.mapValue ?? [:]).map { ($0.key, $0.value.doubleValue ?? 0) }
+        return Dictionary(pairs) { first, _ in first }
     }
 }
 

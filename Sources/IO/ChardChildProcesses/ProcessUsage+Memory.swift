@@ -42,12 +42,21 @@ private struct Mapping {
     var isUnchanged = false
 
     init?(_ line: UnsafePointer<CChar>) {
-        let words = UnsafeRawBufferPointer(start: line, count: strcspn(line, "\n"))
-            .split(separator: UInt8(ascii: " "))
-            .map { String(decoding: $0, as: UTF8.self) }
-        let ends = words.first?.split(separator: "-").compactMap { UInt($0, radix: 16) } ?? []
-        guard words.count >= 5, ends.count == 2, ends[0] < ends[1] else { return nil }
-        (range, access, file) = (ends[0]..<ends[1], words[1], words[5...].joined(separator: " "))
+        var rest = line
+        func field(before separators: String) -> String {
+            let bytes = UnsafeRawBufferPointer(start: rest, count: Int(strcspn(rest, separators)))
+            rest += bytes.count
+            rest += rest.pointee == UInt8(ascii: "-") ? 1 : Int(strspn(rest, " "))
+            return String(decoding: bytes, as: UTF8.self)
+        }
+        let start = strtoul(field(before: "-\n"), nil, 16)
+        let end = strtoul(field(before: " \n"), nil, 16)
+        guard start < end else { return nil }
+        range = start..<end
+        access = field(before: " \n")
+        // The offset, the device and the inode.
+        for _ in 0..<3 { _ = field(before: " \n") }
+        file = field(before: "\n")
     }
 
     /// The text has thousands of lines, so this makes strings only of those that begin a mapping.

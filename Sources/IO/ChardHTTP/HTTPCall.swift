@@ -30,6 +30,8 @@ package struct HTTPCall: Sendable {
     package var tls: TLSSettings?
     /// Nil connects directly, whatever the environment says.
     package var proxy: HTTPProxy?
+    /// Called once there is a connection, just before the request is sent. It must not block.
+    package var onSend: (@Sendable () -> Void)?
 
     package init(
         method: String,

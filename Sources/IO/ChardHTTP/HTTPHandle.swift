@@ -96,6 +96,7 @@ final class HTTPHandle {
     private func allowSending() -> Bool {
         let isFirstAttempt = !wasSent
         wasSent = true
+        transfer.call.onSend?()
         return isFirstAttempt || !["POST", "PATCH"].contains(transfer.call.method)
     }
 

@@ -14,6 +14,9 @@ package struct HTTPService: Sendable {
     /// The largest answer that is read, in bytes.
     private static let maxAnswer = 256 << 20
 
+    /// Replaces the timeout of the current task's requests, for a caller that watches the server itself.
+    @TaskLocal package static var timeoutOverride: Duration?
+
     /// `root` has no slash at its end. `timeout` is for one request, from the connection to the last byte.
     package init(
         address: String,
@@ -47,7 +50,7 @@ package struct HTTPService: Sendable {
             url: root + path,
             headers: headers,
             body: body,
-            timeout: timeout,
+            timeout: Self.timeoutOverride ?? timeout,
             maxBytes: Self.maxAnswer
         ).using(client)
         let answer: HTTPCall.Answer
@@ -96,7 +99,8 @@ package struct HTTPService: Sendable {
         case 404: return ServiceError(code: .notFound, attempt: attempt, reason: words ?? "not found (HTTP 404)")
         default:
             let reason = words.map { "\($0) (HTTP \(answer.status))" } ?? "HTTP \(answer.status)"
-            return ServiceError(code: .refused(answer.status), attempt: attempt, reason: reason)
+            let code = ServiceError.Code.refused(answer.status)
+            return ServiceError(code: code, attempt: attempt, reason: reason, retryAfter: answer.retryDelay)
         }
     }
 }

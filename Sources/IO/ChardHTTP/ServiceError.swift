@@ -19,8 +19,11 @@ package struct ServiceError: Error, Sendable, Hashable, CustomStringConvertible 
     package let attempt: String
     /// What is wrong, in the server's words where it has any.
     package let reason: String
+    /// The response's `Retry-After`.
+    package let retryAfter: Duration?
 
-    package init(code: Code, attempt: String, reason: String) {
+    package init(code: Code, attempt: String, reason: String, retryAfter: Duration? = nil) {
+        self.retryAfter = retryAfter
         self.code = code
         self.attempt = attempt
         self.reason = reason

@@ -5,9 +5,10 @@ import ChardIO
 /// While there is no connection, calls wait for one until their time is up. A call that had been sent when the
 /// connection broke throws `lost`: whether to repeat it is the caller's decision. Calls that one task makes one after
 /// the other are carried out in that order. Not for commands that block on the server (BLPOP, WAIT): they would hold up
-/// everybody's calls.
+/// everybody's calls. ``FullServer`` describes the parameter `whenFull`, whose default is in the client's options.
 package final class RedisClient: Sendable {
     package let url: RedisURL
+    package let fullServer: FullServer
     private let options: RedisClientOptions
     private let inbox: RedisInbox<RedisCall>
     private let reactor: Reactor?
@@ -20,6 +21,7 @@ package final class RedisClient: Sendable {
         self.url = url
         self.options = options
         self.inbox = inbox
+        fullServer = FullServer(url: url, options: options)
         reactor = Reactor(name: "chard-redis") { waker in
             [RedisClientSource(url: url, options: options, inbox: inbox, waker: waker)]
         }
@@ -31,6 +33,7 @@ package final class RedisClient: Sendable {
         self.url = url
         self.options = options
         inbox = RedisInbox(limit: options.maxWaitingCalls)
+        fullServer = FullServer(url: url, options: options)
         reactor = nil
     }
 
@@ -58,22 +61,27 @@ package final class RedisClient: Sendable {
     ///
     /// - Parameter timeout: For this call; the client's default if `nil`.
     /// - Throws: `RedisError`; a server's error reply as `.server`.
-    package func send(_ command: RedisCommand, timeout: Duration? = nil) async throws(RedisError) -> RedisValue {
-        let values = try await call(command.name, command.bytes, replies: 1, timeout: timeout)
+    package func send(
+        _ command: RedisCommand,
+        timeout: Duration? = nil,
+        whenFull: FullServer.Policy? = nil
+    ) async throws(RedisError) -> RedisValue {
+        let values = try await call(command.name, command.bytes, replies: 1, timeout: timeout, whenFull: whenFull)
         return try values.first.orThrow()
     }
 
     /// Sends commands in one go. Others' commands do not come between them, but they are no transaction; in a cluster
-    /// each goes to the node of its key, and they are carried out in any order.
+    /// each goes to the node of its key, and they are carried out in any order. So are those that a full server rejects.
     ///
     /// - Returns: One reply per command; a command that failed has an `.error`.
     package func pipeline(
         _ commands: [RedisCommand],
-        timeout: Duration? = nil
+        timeout: Duration? = nil,
+        whenFull: FullServer.Policy? = nil
     ) async throws(RedisError) -> [RedisValue] {
         guard !commands.isEmpty else { return [] }
         let name = commands.count == 1 ? commands[0].name : "\(commands.count) commands"
-        return try await call(name, Self.join(commands), replies: commands.count, timeout: timeout)
+        return try await call(name, Self.join(commands), replies: commands.count, timeout: timeout, whenFull: whenFull)
     }
 
     /// Like `pipeline`, for `count` commands that ``RESPWriter`` has written into one buffer.
@@ -82,7 +90,7 @@ package final class RedisClient: Sendable {
         count: Int,
         timeout: Duration? = nil
     ) async throws(RedisError) -> [RedisValue] {
-        count == 0 ? [] : try await call("\(count) commands", bytes, replies: count, timeout: timeout)
+        count == 0 ? [] : try await call("\(count) commands", bytes, replies: count, timeout: timeout, whenFull: nil)
     }
 
     /// Sends commands between MULTI and EXEC: all are carried out, with nothing in between, or none. In a cluster their
@@ -104,7 +112,13 @@ package final class RedisClient: Sendable {
             // EXECABORT only says that something was refused; the refusal itself says what.
             let refusal = replies.lazy.compactMap(\.firstError).first
             guard let refusal else { throw unexpected("the reply to EXEC is not an array") }
-            throw .server(refusal)
+            guard fullServer.noteRejection(refusal),
+                let forced = fullServer.force(RESPReader.commands(in: Self.join(commands)), options.whenFull),
+                let reply = try await call("EVAL", forced.bytes, replies: 1, timeout: timeout).first,
+                !FullServer.isUnsupported(reply)
+            else { throw .server(refusal) }
+            if case .error(let line) = reply { throw .server(RedisServerError(line: line)) }
+            return commands.count == 1 ? [reply] : reply.array ?? []
         }
     }
 
@@ -113,19 +127,49 @@ package final class RedisClient: Sendable {
         _ script: RedisScript,
         keys: [any RedisArgument] = [],
         arguments: [any RedisArgument] = [],
-        timeout: Duration? = nil
+        timeout: Duration? = nil,
+        whenFull: FullServer.Policy? = nil
     ) async throws(RedisError) -> RedisValue {
         do throws(RedisError) {
-            return try await send(
-                RedisCommand(evaluate: script, keys: keys, arguments: arguments),
-                timeout: timeout
-            )
+            let command = RedisCommand(evaluate: script, keys: keys, arguments: arguments)
+            let values = try await call(command.name, command.bytes, replies: 1, timeout: timeout, whenFull: whenFull, script: script)
+            return try values.first.orThrow()
         } catch .server(let error) where error.code == RedisServerError.noScript {
             return try await send(
                 RedisCommand(evaluateSource: script, keys: keys, arguments: arguments),
-                timeout: timeout
+                timeout: timeout,
+                whenFull: whenFull
             )
         }
+    }
+
+    /// Sends commands, and then again those that a full server has rejected, if the policy allows it.
+    ///
+    /// - Parameter script: The script that the commands run, if the connection may not have loaded it.
+    private func call(
+        _ name: String,
+        _ bytes: [UInt8],
+        replies count: Int,
+        timeout: Duration?,
+        whenFull: FullServer.Policy?,
+        script: RedisScript? = nil
+    ) async throws(RedisError) -> [RedisValue] {
+        var replies = try await call(name, bytes, replies: count, timeout: timeout)
+        let rejected = replies.indices.filter { index in
+            if case .error = replies[index] { fullServer.noteRejection(replies[index].firstError) } else { false }
+        }
+        guard !rejected.isEmpty else { return replies }
+
+        let commands = RESPReader.commands(in: bytes)
+        let repeats = rejected.filter(commands.indices.contains).compactMap { index in
+            fullServer.force([commands[index]], whenFull ?? options.whenFull, script: script).map { (index: index, command: $0) }
+        }
+        guard !repeats.isEmpty else { return replies }
+        let repeated = try await call(name, Self.join(repeats.map(\.command)), replies: repeats.count, timeout: timeout)
+        for (index, reply) in zip(repeats.map(\.index), repeated) where !FullServer.isUnsupported(reply) {
+            replies[index] = reply
+        }
+        return replies
     }
 
     private func call(

@@ -40,14 +40,20 @@ package struct RedisClientOptions: Sendable {
     package var onStateChange: (@Sendable (RedisConnectionState) -> Void)?
     /// Called when the user may not run a command on a key, even if the caller ignores the error. Must not block.
     package var onDenial: RedisDenialHandler?
+    /// What happens to a write that a full server rejects, unless its call says otherwise.
+    package var whenFull: FullServer.Policy
+    /// Where a full server remembers how large its reserve is. Without it, the reserve begins at `maxmemory`.
+    package var baselineKey: String?
 
     package init(
         connection: RedisConnectionOptions = .init(),
         timeout: Duration = .seconds(10),
-        onDenial: RedisDenialHandler? = nil
+        onDenial: RedisDenialHandler? = nil,
+        whenFull: FullServer.Policy = .reject
     ) {
         self.connection = connection
         self.timeout = timeout
         self.onDenial = onDenial
+        self.whenFull = whenFull
     }
 }

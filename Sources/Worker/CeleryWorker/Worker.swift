@@ -145,7 +145,11 @@ public final class Worker: Service {
         core.background.add { await core.guardMemory() }
         core.background.add { await core.growPoolWithinLimits() }
         core.background.add {
-            while (try? await Tick.sleep(atMost: .seconds(5))) != nil { core.troubles.review() }
+            while (try? await Tick.sleep(atMost: .seconds(5))) != nil {
+                core.noteFullStore()
+                // A blocked publish fails only at its timeout, so the time in between is no sign of a recovery.
+                if !core.celery.brokerAlarm.isActive { core.troubles.review() }
+            }
         }
     }
 

@@ -10,7 +10,7 @@ protocol Gate: Sendable {
 
     /// Decides whether the run may continue to the next gate.
     ///
-    /// - Throws: A store's error. The message is then checked again shortly.
+    /// - Throws: Any error. A final one ends the message, and after any other it is checked again. See `ErrorKind`.
     func check(_ run: TaskRun) async throws -> Verdict
 }
 
@@ -18,7 +18,11 @@ protocol Gate: Sendable {
 struct GateRecord: Sendable, Equatable {
     /// Whether the message has passed `DebounceGate` before it had a slot.
     var isDebounced = false
+    /// The burst that the message has joined in this worker. Its copies carry it in a header.
+    var membership: DebounceGate.Membership?
     var hasClaimedToken = false
+    /// Whether a copy of the message may still reach the broker. See `MessageTokens.takeBack`.
+    var mayHaveCopy = false
     /// The name that a message without a token had in an earlier delivery, or has been given by this worker.
     var assignedName: String?
     /// Whether monitors were notified of the message when it began to wait.
@@ -42,7 +46,7 @@ enum Verdict: Sendable {
         /// The message waits briefly in this worker's memory.
         case here(Duration)
         /// The message waits in a delay queue.
-        case inBroker(Duration, headers: CeleryMap = [:])
+        case inBroker(Duration)
         /// The message waits until its ETA.
         case until(Timestamp)
         /// The message waits until its line has a turn. If a permit was denied, the message was first in its line, and

@@ -43,6 +43,10 @@ package final class RegisteredTask: Sendable {
     let type: Any.Type?
     package let options: TaskOptions
     let body: Body
+    /// Returns the service that a message's task calls first. See ``ServerNeeds``.
+    let firstService: (@Sendable (TaskMessage) async -> String?)?
+    /// Whether `firstService` is set, which is cheaper to read.
+    let callsServer: Bool
     /// How many arguments it takes.
     let parameters: ParameterCount
     /// Their names, as far as they are known.
@@ -61,6 +65,7 @@ package final class RegisteredTask: Sendable {
         parameters: ParameterCount = .any,
         parameterNames: [String] = [],
         python: PythonTask? = nil,
+        firstService: (@Sendable (TaskMessage) async -> String?)? = nil,
         body: @escaping Body
     ) {
         self.name = name
@@ -69,6 +74,8 @@ package final class RegisteredTask: Sendable {
         self.parameters = parameters
         self.parameterNames = parameterNames
         self.python = python
+        self.firstService = firstService
+        callsServer = firstService != nil
         self.body = body
     }
 

@@ -31,17 +31,17 @@ struct HoldingQueueTable: Sendable {
         lastArrival[line] = now
         if let holdingQueue = byLine[line] { return holdingQueue }
 
-        let holdingQueue = allocate(atMost: line.maxHoldingQueues)
+        let holdingQueue = allocate()
         byLine[line] = holdingQueue
         return holdingQueue
     }
 
     /// Takes a free holding queue, or creates one. If no more may be created, lines share one.
-    private mutating func allocate(atMost limit: Int) -> Int {
+    private mutating func allocate() -> Int {
         if !free.isEmpty { return free.removeFirst() }
 
         let count = createdCount ?? 0
-        guard count < limit else { return byLine.count % count }
+        guard count < HoldLimits.holdingQueues else { return byLine.count % count }
         createdCount = count + 1
         return count
     }
@@ -86,6 +86,15 @@ extension MemoryHolds {
 
     package func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         try await withTable(of: queue) { table, now in table.arrive(in: line, now: now) }
+    }
+
+    package func holdingQueueIfFree(of line: FlowLine, in queue: String, usesReserve: Bool) async throws -> Int? {
+        try await perform { state, now in
+            let maxLines = usesReserve ? state.maxLines.withReserve : state.maxLines.usual
+            let lines = state.holdingQueues[queue]?.byLine.count ?? 0
+            guard lines < maxLines || state.holdingQueues[queue]?.byLine[line] != nil else { return nil }
+            return state.holdingQueues[queue, default: HoldingQueueTable()].arrive(in: line, now: now)
+        }
     }
 
     package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) async throws {

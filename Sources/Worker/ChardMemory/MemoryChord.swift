@@ -88,7 +88,7 @@ struct MemoryChord: Sendable {
 
 /// Groups and chords.
 extension MemoryResults {
-    package func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws {
+    package func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)], isForTask: Bool) async throws {
         try await perform { state, _ in
             for group in groups { state.groups[group.id] = JSONWriter.bytes(["result": group.celeryValue]) }
             for (group, size) in chords { state.chords[group, default: MemoryChord()].begin(size: size) }

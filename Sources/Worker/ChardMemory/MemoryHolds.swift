@@ -25,6 +25,10 @@ package struct MemoryHolds: HoldStore {
         var waiters: [FlowLine: Waiter] = [:]
         /// The holding queues, by the name of the queue that they belong to.
         var holdingQueues: [String: HoldingQueueTable] = [:]
+        /// From how many lines a key gets no holding queue. Tests lower them.
+        package var maxLines = (
+            usual: HoldLimits.holdingQueuesOfLimits, withReserve: HoldLimits.holdingQueuesWithReserve
+        )
         /// The lines in which slots were freed, for a caller that stands in for the workers.
         var freed: [(line: FlowLine, queue: String)] = []
         /// Until when no slot is given out after a loss of data, so that running tasks can take theirs again.
@@ -32,6 +36,10 @@ package struct MemoryHolds: HoldStore {
         var throttles: [KeyedLine.Scope: MemoryThrottle] = [:]
         /// For each task, the throttles' scopes that it has paused, and until when.
         var pauses: [String: [KeyedLine.Scope: Int]] = [:]
+        /// The turns of model servers and vector stores, by the server's name.
+        var turns: [String: MemoryTurns] = [:]
+        /// Until when each server counts as busy.
+        var busy: [BusyServer: Int] = [:]
         var locks: [String: Lock] = [:]
         /// The claims of unique tasks, by their keys.
         var claims: [String: StoredClaim] = [:]

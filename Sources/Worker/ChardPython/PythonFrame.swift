@@ -66,8 +66,6 @@ package enum PythonFrame {
         /// Monitors want the result's text, the task's log lines and its use of CPU and memory.
         package static let hasEvents = Flags(rawValue: 4)
         package static let ignoresResult = Flags(rawValue: 8)
-        /// The result backend is on the broker's Redis server. See `FullServer`.
-        package static let backendIsBroker = Flags(rawValue: 16)
         /// The task's time limits begin when the child calls `started`.
         package static let reportsStart = Flags(rawValue: 32)
         /// An earlier delivery may have made the task's writes. Python does not see the headers that say so.

@@ -29,7 +29,7 @@ struct OutageTests {
         }
     }
 
-    @Test(arguments: [TestStores.Store.rows, .vectors])
+    @Test(arguments: [TestStores.Store.rows, .vectors, .models])
     func aTaskWaitsForAStoreWithoutUsingItsRetries(_ store: TestStores.Store) async throws {
         stores.makeUnavailable(store)
         let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Use()) }
@@ -47,15 +47,5 @@ struct OutageTests {
         let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Probe()) }
         #expect(failure?.state == .failure)
         #expect(failure?.exception?.type == "ConnectionError")
-    }
-
-    @Test func aMissingModelUsesUpRetries() async throws {
-        stores.makeUnavailable(.models)
-        let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Use()) }
-        #expect(failure?.state == .failure)
-
-        let attempt = try await worker.attempt(Use())
-        stores.makeAvailable(.models)
-        #expect(try await worker.attempt(id: attempt.id).ending == .succeeded(1))
     }
 }

@@ -12,6 +12,12 @@ import Testing
         #expect(delays.next(outage: .seconds(3_600), now: now, random: 1) == .seconds(30))
     }
 
+    @Test func noTaskReturnsBeforeTheServerHasAskedFor() {
+        var delays = OutageDelays()
+        #expect(delays.next(outage: .zero, atLeast: .seconds(90), now: now, random: 0) == .seconds(90))
+        #expect(delays.next(outage: .zero, atLeast: .seconds(90), now: now, random: 1) == .seconds(92))
+    }
+
     @Test func aLargeBacklogReturnsAtALimitedRate() {
         var delays = OutageDelays()
         let all = (0..<100_000).map { _ in delays.next(outage: .zero, now: now, random: 1) }

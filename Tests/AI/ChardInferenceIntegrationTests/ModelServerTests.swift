@@ -99,7 +99,7 @@ struct ModelServerTests {
             let begin = ContinuousClock.now
             let found = try await error(server)
             switch (mode, found) {
-            case ("cut", .unreachable?), ("garbage", .garbage?), ("long_line", .garbage?), ("hang", .timedOut?): break
+            case ("cut", .connectionLost?), ("garbage", .garbage?), ("long_line", .garbage?), ("hang", .timedOut?): break
             default: Issue.record("\(mode) after \(tokens) tokens: \(String(describing: found))")
             }
             #expect(ContinuousClock.now - begin < .seconds(25), "long before an answer had to begin")

@@ -1,21 +1,12 @@
 import ChardHTTP
-import ChardInference
-import ChardRedis
 import Foundation
-import Logging
 import Testing
 
 /// The servers that `scripts/services` started.
 enum ServersUnderTest {
-    static let redis = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
     static let models = ProcessInfo.processInfo.environment["CHARD_TEST_MODELS_2"]
-    static let reason: Comment = "CHARD_TEST_REDIS_URL or CHARD_TEST_MODELS_2 is not set; `make test-all` sets both"
-    static let areThere = redis != nil && models != nil
-
-    static func redisURL() throws -> RedisURL { try RedisURL(try #require(redis)) }
-
-    /// A prefix that only one test uses.
-    static func prefix() -> String { "chard:test:\(UUID().uuidString):" }
+    static let reason: Comment = "CHARD_TEST_MODELS_2 is not set; `make test-all` sets it"
+    static let areThere = models != nil
 
     /// Has the model server misbehave; without settings, behave.
     static func control(_ settings: [String: JSONValue] = [:]) async throws {

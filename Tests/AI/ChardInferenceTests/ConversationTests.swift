@@ -163,12 +163,11 @@ import Testing
         #expect(throws: InferenceError.self) { try Conversation(CeleryValue(plainJSON: Array(text.utf8))) }
     }
 
-    @Test(arguments: [(4, true, 1), (5, true, 0), (0, false, 0)])
-    func theInstanceWithTheConversationIsPreferredWithinLimits(outstanding: Int, isHealthy: Bool, chosen: Int) {
+    @Test(arguments: [(4, 1), (5, 0)])
+    func theInstanceWithTheConversationIsPreferredWithinLimits(outstanding: Int, chosen: Int) {
         let candidates: [InstanceChoice.Candidate] = [
-            .init(number: 0, outstanding: 0, isHealthy: true, admission: .allowed),
-            .init(number: 1, outstanding: outstanding, isHealthy: isHealthy, admission: .allowed),
+            .init(number: 0, outstanding: 0), .init(number: 1, outstanding: outstanding),
         ]
-        #expect(InstanceChoice.among(candidates, turn: 0, preferred: 1) == .use(chosen))
+        #expect(InstanceChoice.among(candidates, turn: 0, preferred: 1) == chosen)
     }
 }

@@ -1,3 +1,4 @@
+import ChardTestWaiting
 import Synchronization
 import Testing
 
@@ -20,7 +21,7 @@ import Testing
         var settings = BatchSettings()
         settings.maxTexts = max
         (settings.maxDelay, settings.idleDelay) = (delay, delay)
-        return EmbeddingBatcher(settings) { try model.embed($0) }
+        return EmbeddingBatcher(settings) { try model.embed($0()) }
     }
 
     @Test func eachGetsItsOwnVectorFromFewCalls() async throws {
@@ -44,7 +45,7 @@ import Testing
     @Test func aTextDoesNotWaitForOthersWhileTheModelIsIdle() async throws {
         var settings = BatchSettings()
         settings.maxDelay = .seconds(3600)
-        let batcher = EmbeddingBatcher(settings) { try Model().embed($0) }
+        let batcher = EmbeddingBatcher(settings) { try Model().embed($0()) }
         for text in ["a", "bb"] { #expect(try await batcher.vector(of: text).values == [Float(text.count)]) }
     }
 
@@ -89,9 +90,31 @@ import Testing
         #expect(!model.calls.withLock { $0 }.joined().contains("cancelled"))
     }
 
+    @Test func batchesThatWaitForATurnAreSentTogether() async throws {
+        let model = Model()
+        let waiting = Tally<Void>()
+        let turn = Latch()
+        var settings = BatchSettings()
+        settings.maxTexts = 3
+        let batcher = EmbeddingBatcher(settings) { takeTexts in
+            waiting.add(())
+            await turn.pass()
+            return try model.embed(takeTexts())
+        }
+        var tasks: [Task<EmbeddingBatcher.Vector, any Error>] = []
+        for length in 1...5 {
+            tasks.append(Task { try await batcher.vector(of: String(repeating: "a", count: length)) })
+            _ = try await waiting.wait(for: length, within: .seconds(240))
+        }
+        turn.open()
+        for (index, task) in tasks.enumerated() { #expect(try await task.value.values == [Float(index + 1)]) }
+        #expect(model.calls.withLock { $0.map(\.count).sorted() } == [2, 3])
+    }
+
     @Test func aTextThatIsTooLongIsHalved() async throws {
         // Each text's vector is its number of b's and of other letters.
-        let batcher = EmbeddingBatcher(BatchSettings()) { texts in
+        let batcher = EmbeddingBatcher(BatchSettings()) { takeTexts in
+            let texts = try takeTexts()
             if texts.contains(where: { $0.count > 200 }) {
                 throw InferenceError.refused(instance: "i", message: "the input length exceeds the context length")
             }

@@ -7,21 +7,13 @@ import Testing
 
 @testable import ChardInference
 
-/// A server that loads for a number of checks, and fails on requests with a format.
+/// A server that fails on requests with a format.
 private final class ScriptedServer: ModelServer {
     let address = "http://scripted"
-    let checksWhileLoading = Mutex(0)
     let isBroken = Atomic(false)
     let asked = Mutex<[String]>([])
 
-    func models() async throws -> [String] {
-        let left = checksWhileLoading.withLock { left in
-            defer { left -= 1 }
-            return left
-        }
-        if left > 0 { throw ModelServerError.loading }
-        return ["Org/Model"]
-    }
+    func models() async throws -> [String] { ["Org/Model"] }
 
     func complete(
         _ request: ModelRequest,
@@ -40,13 +32,8 @@ private final class ScriptedServer: ModelServer {
 @Suite(.timeLimit(.minutes(5))) struct ModelCallTests {
     private let server = ScriptedServer()
 
-    private func error(
-        model: String = "org/model",
-        format: CeleryValue? = nil,
-        loadTimeout: Duration = .seconds(300)
-    ) async -> ModelServerError? {
-        let breaker = SharedBreaker(name: "b", store: nil, settings: BreakerSettings(), logger: Logger(label: "test"))
-        let member = PoolMember(number: 0, server: server, breaker: breaker, loadTimeout: loadTimeout)
+    private func error(model: String = "org/model", format: CeleryValue? = nil) async -> ModelServerError? {
+        let member = PoolMember(number: 0, server: server, InferenceConfiguration()) { _ in }
         do {
             _ = try await member.complete(ModelRequest(model: model, input: .prompt("x", system: nil), format: format))
             {
@@ -58,15 +45,9 @@ private final class ScriptedServer: ModelServer {
         }
     }
 
-    @Test func aCallWaitsForLoadingAndUsesTheServersSpelling() async {
-        server.checksWhileLoading.withLock { $0 = 1 }
+    @Test func aCallUsesTheServersSpelling() async {
         #expect(await error() == nil)
         #expect(server.asked.withLock { $0 } == ["Org/Model"])
-    }
-
-    @Test func theWaitForLoadingIsBounded() async {
-        server.checksWhileLoading.withLock { $0 = .max }
-        #expect(await error(loadTimeout: .milliseconds(1)) == .loading)
     }
 
     @Test func aServerIsNotAskedForAModelThatItDoesNotList() async {
@@ -75,9 +56,9 @@ private final class ScriptedServer: ModelServer {
     }
 
     @Test func aFailureCountsOnlyIfTheControlRequestFailsToo() async {
-        #expect(await error(format: "json")?.countsAgainstServer == false)
+        #expect(await error(format: "json")?.symptom == .harmless)
         server.isBroken.store(true, ordering: .relaxed)
-        #expect(await error(format: "json")?.countsAgainstServer == true)
+        #expect(await error(format: "json")?.symptom == .broken)
     }
 
     @Test(

@@ -1,5 +1,4 @@
 import ChardAIClients
-import Logging
 import Synchronization
 import Testing
 
@@ -20,8 +19,11 @@ private final class StuckServer: ModelServer {
         _ request: ModelRequest,
         onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        if case .prompt("begin", _) = request.input { onPiece(ModelPiece(text: "a")) }
         calls.add(1, ordering: .relaxed)
+        while case .prompt("stream", _) = request.input {
+            onPiece(ModelPiece(text: "a"))
+            try await Task.sleep(for: .milliseconds(1))
+        }
         try await Task.sleep(for: .seconds(3600))
         return ModelCompletion(text: "", finishReason: "")
     }
@@ -36,16 +38,17 @@ private final class StuckServer: ModelServer {
 @Suite("Calls that wait for their answer to begin", .timeLimit(.minutes(5)))
 struct PoolMemberTests {
     private let server = StuckServer()
-    private let member: PoolMember
 
-    init() {
-        let logger = Logger(label: "test")
-        let breaker = SharedBreaker(name: "b", store: nil, settings: BreakerSettings(), logger: logger)
-        member = PoolMember(number: 0, server: server, breaker: breaker)
+    /// Returns a member that cancels its calls after this silence, if it is down.
+    private func member(silence: Duration) -> PoolMember {
+        var configuration = InferenceConfiguration()
+        configuration.healthInterval = silence
+        configuration.limits.silence = .zero
+        return PoolMember(number: 0, server: server, configuration) { _ in }
     }
 
-    private func call(_ prompt: String) -> Task<ModelCompletion, any Error> {
-        Task { [member] in
+    private func call(_ prompt: String, at member: PoolMember) -> Task<ModelCompletion, any Error> {
+        Task {
             try await member.complete(ModelRequest(model: "m", input: .prompt(prompt, system: nil))) { _ in }
         }
     }
@@ -55,23 +58,23 @@ struct PoolMemberTests {
     }
 
     @Test func theyEndWhenTheServerAnswersNoChecks() async throws {
-        let call = call("wait")
-        let embedding = Task { [member] in try await member.embed(["a"], model: "m") }
+        let member = member(silence: .seconds(1))
+        let call = call("wait", at: member)
+        let embedding = Task { try await member.embed(["a"], model: "m") }
         try await waitForCalls(2)
-        await member.check()
         server.isAlive.store(false, ordering: .relaxed)
-        await member.check()
-        #expect(member.findings.silences == 1)
-        await member.check()
-        await #expect(throws: ModelServerError.self) { try await call.value }
-        await #expect(throws: ModelServerError.self) { try await embedding.value }
+        let outage = await #expect(throws: ServerOutage.self) { try await call.value }
+        #expect(outage?.mayBeCausedByCall == true)
+        await #expect(throws: ServerOutage.self) { try await embedding.value }
     }
 
     @Test func onesThatHaveBegunGoOn() async throws {
-        let call = call("begin")
+        let member = member(silence: .seconds(60))
+        let call = call("stream", at: member)
         try await waitForCalls(1)
         server.isAlive.store(false, ordering: .relaxed)
-        for _ in 0..<3 { await member.check() }
+        await member.check()
+        #expect(member.outage(for: "m") != nil)
         call.cancel()
         await #expect(throws: CancellationError.self) { try await call.value }
     }

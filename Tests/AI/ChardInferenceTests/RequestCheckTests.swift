@@ -76,7 +76,7 @@ import Testing
     @Test func texts() async {
         func problem(_ texts: [String]) async -> String {
             do {
-                _ = try await service.embed(model: "all-minilm", texts: texts)
+                _ = try await service.embeddings(of: texts, model: "all-minilm")
                 return "none"
             } catch {
                 return "\(error)"
@@ -90,7 +90,7 @@ import Testing
 
     @Test func aServiceWithoutInstancesSaysWhatToDo() async {
         let empty = InferenceService(InferenceConfiguration(), redis: nil, logger: Logger(label: "test"))
-        await #expect(throws: InferenceError.noInstances) { try await empty.embed(model: "m", texts: ["a"]) }
+        await #expect(throws: InferenceError.noInstances) { try await empty.embeddings(of: ["a"], model: "m") }
     }
 
     @Test func equalRequestsHaveEqualKeysAndOthersHaveNot() throws {

@@ -39,13 +39,14 @@ struct UnknownMetricsTests {
         let held = await HeldCounts(pauses: [], lines: hasLine ? [line] : []) { depths[$0] ?? 0 }
         let expected = [
             #"{queue="a.b",reason="paused"} 0"#, #"{queue="a.b",reason="slot"} 0"#,
-            #"{queue="a.b",reason="rate"} 0"#, #"{queue="a.b",reason="released"} 6"#,
+            #"{queue="a.b",reason="rate"} 0"#, #"{queue="a.b",reason="server"} 0"#,
+            #"{queue="a.b",reason="released"} 6"#,
         ]
         #expect(heldSamples(held, depths) == expected)
     }
 
     @Test func heldTasksAreOmittedOnlyIfUnknown() {
-        #expect(heldSamples(HeldCounts(), ["mail": 4, "mail.dead": 1]).map(\.last) == ["0", "0", "0", "0"])
+        #expect(heldSamples(HeldCounts(), ["mail": 4, "mail.dead": 1]).map(\.last) == ["0", "0", "0", "0", "0"])
         #expect(heldSamples(nil, ["mail": 4]).isEmpty)
     }
 

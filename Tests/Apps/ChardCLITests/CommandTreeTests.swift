@@ -20,6 +20,12 @@ import Testing
         for command in commands { try command._validate(parent: nil) }
     }
 
+    /// ArgumentParser would derive the name from the type at every start, which is slow.
+    @Test func everyCommandStatesItsName() {
+        let unnamed = tree(of: Chard.self).filter { $0.configuration.commandName == nil }
+        #expect(unnamed.map { "\($0)" } == [])
+    }
+
     @Test func anOptionThatIsDeclaredTwiceIsFound() {
         #expect(throws: (any Error).self) { try Ambiguous._validate(parent: nil) }
     }

@@ -86,6 +86,14 @@ struct AMQPFaultTests {
             }
             #expect(error?.code == .blocked)
             async let waiting: Void = publisher.publish(.to(queue), timeout: .seconds(90))
+
+            var copy = BrokerMessage.to(queue)
+            copy.waitsForRoom = false
+            let refusal = await publisher.failures(of: [copy], timeout: .seconds(3600)).first?.error
+            #expect(refusal?.code == .blocked && refusal?.wasNotSent == true)
+            try await publisher.perform(onAnyConnection: true) { (connection, channel) throws(AMQPError) in
+                try connection.declareExchange("amq.direct", passive: true, channel: channel)
+            }
             #expect(try await alarm(false) == 1)
             try await waiting
         }

@@ -208,7 +208,7 @@ struct AMQPPublisherTests {
         url.port = 1
         let session = AMQPSession(urls: [url], options: AMQPOptions(), logger: .silent)
         let inbox = AMQPPublisher.SharedInbox()
-        let loop = AMQPPublisherLoop(session, inbox: inbox, marked: { $0 }, logger: .silent)
+        let loop = AMQPPublisherLoop(session, inbox: inbox, marked: { $0 }, logger: .silent) { _ in }
         // No attempt is due at this time, so a turn only returns the time of the next one.
         let early = MonotonicTime(nanoseconds: 0)
         func nextAttempt(after request: AMQPPublisherLoop.Request) -> MonotonicTime {
@@ -222,7 +222,7 @@ struct AMQPPublisherTests {
 
         let publish = AMQPPublisherLoop.Publish(message: .to(queue), deadline: .distantFuture) { _ in }
         #expect(nextAttempt(after: .publish(publish)) >= began.advanced(by: .seconds(7)))
-        let call = AMQPPublisherLoop.Call(deadline: .distantFuture, make: { _, _ in {} }, fail: { _ in })
+        let call = AMQPPublisherLoop.Call(deadline: .distantFuture, mayUseSpare: false, make: { _, _ in {} }, fail: { _ in })
         let hurried = nextAttempt(after: .perform(call))
         #expect(hurried >= began.advanced(by: .milliseconds(500)))
         #expect(hurried <= failed.advanced(by: .milliseconds(500)))

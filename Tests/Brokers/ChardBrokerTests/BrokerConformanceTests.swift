@@ -1,4 +1,6 @@
+import CeleryProtocol
 import ChardClient
+import ChardTestWaiting
 import Testing
 
 /// What every broker must do for a client: publishing, delays, and operations on queues.
@@ -104,6 +106,34 @@ struct BrokerConformanceTests {
             #expect(await session.next() == ["1:later"])
             // Brokers count in whole milliseconds.
             #expect(wait > .zero && wait <= delay && ContinuousClock.now - start >= wait - .milliseconds(1))
+        }
+    }
+
+    /// The ETAs are in one millisecond, and the delays end in the opposite order. The last two ETAs are from a wrong clock.
+    @Test(arguments: BrokerUnderTest.available.filter { $0 == .redis })
+    func exactDelaysEndInTheOrderOfTheirETAs(kind: BrokerUnderTest) async throws {
+        let gap = Duration.milliseconds(250)
+        let offsets: [(body: String, offset: Duration)] = [
+            ("b", .microseconds(1)), ("a", .zero), ("c", .seconds(3600)), ("d", .seconds(-3600)),
+        ]
+        try await eventually("the messages are published within one gap", within: .seconds(240)) {
+            var isInTime = false
+            try await kind.use { broker in
+                let session = TestSession(broker.broker)
+                try await session.consume(broker.queue)
+                let start = ContinuousClock.now
+                let eta = Timestamp.fromNow(.seconds(1))
+                for (index, (body, offset)) in offsets.enumerated() {
+                    var message = broker.message(body)
+                    message.eta = eta.advanced(by: offset)
+                    let delay = Duration.seconds(1) + gap * index - start.duration(to: .now)
+                    try await broker.client.publish(message, delay: max(delay, gap), isFine: true)
+                }
+                // A slower publish changes the order in which the delays end.
+                isInTime = start.duration(to: .now) < gap
+                if isInTime { #expect(await session.next(4) == ["1:a", "2:b", "3:c", "4:d"]) }
+            }
+            return isInTime
         }
     }
 

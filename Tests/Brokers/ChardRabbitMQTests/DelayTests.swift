@@ -17,6 +17,11 @@ struct DelayTests {
         #expect(DelayQueue.level(of: .seconds(seconds)) == level)
     }
 
+    @Test(arguments: [(0.99, nil), (1.0, -1), (1.5, 0), (4.0, 1), (4.49, 1), (4.5, 2)] as [(Double, Int?)])
+    func aDelayEndsHalfASecondEarlyOrMore(seconds: Double, level: Int?) {
+        #expect(DelayQueue.level(endingBefore: .seconds(seconds)) == level)
+    }
+
     @Test func highPrioritiesWaitApartWhereQuorumQueuesHavePriorities() {
         func name(_ priority: UInt8?, _ version: String) -> String {
             DelayQueue(level: 3, priority: priority, RabbitMQVersion(version)).name

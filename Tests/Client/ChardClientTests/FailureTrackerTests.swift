@@ -16,4 +16,15 @@ struct FailureTrackerTests {
         for attempt in attempts { tracker.note("storing", Outage(), at: start.advanced(by: .seconds(attempt))) }
         #expect((tracker.verdict(at: start.advanced(by: .seconds(second))) == .fine) == isFine)
     }
+
+    @Test func aWarningFailsNoProbe() {
+        let tracker = FailureTracker(logger: .silent)
+        let start = MonotonicTime.now
+        for second in [0, 6] {
+            tracker.note("calling", Outage(), isWarning: true, at: start.advanced(by: .seconds(second)))
+        }
+        let later = start.advanced(by: .seconds(11))
+        #expect(tracker.verdict(at: later) == .fine)
+        #expect(tracker.warning(at: later) == "Outage()")
+    }
 }

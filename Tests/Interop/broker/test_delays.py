@@ -87,7 +87,7 @@ def test_tasks_for_a_deleted_queue_hold_up_no_others(worker, new_queue, vhost, m
     def delayed():
         """On a stalled machine, a retry can be due before the worker has stopped. Then another worker finishes them."""
         process, due = worker(settings, broker=vhost), time.monotonic() + 4
-        ids = [bare.send_task(gone, "examples.retry", (1, 4)) for _ in range(40)]
+        ids = [bare.send_task(gone, "examples.retry", (1, 4.5)) for _ in range(40)]
         eventually(lambda: bare.ready("chard.delay.level.2") == 40 or time.monotonic() > due, what="their retries")
         process.stop()
         if bare.ready("chard.delay.level.2") == 40:

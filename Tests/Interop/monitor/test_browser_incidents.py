@@ -4,7 +4,7 @@ import json
 import re
 import time
 import uuid
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 
 import pytest
@@ -21,6 +21,7 @@ pytestmark = MARKS[1]
 
 FINDINGS = "[...document.querySelectorAll('.verdict > .findings > li')].map(one => one.innerText)"
 TOAST = "#toast-container .toast"
+LOST = "stopped sending heartbeats"
 
 
 @pytest.fixture(scope="class")
@@ -53,6 +54,14 @@ def job(house: House, browser: Browser, goal: int) -> Iterator[Hand]:
     hand = Hand(browser)
     yield hand
     assert hand.clicks <= goal, f"{hand.clicks} clicks, {goal} are enough"
+
+
+def wait_for_line(browser: Browser, selector: str, is_wanted: Callable[[str], bool]) -> None:
+    script = f"[...document.querySelectorAll({json.dumps(selector)})].map(one => one.innerText)"
+    try:
+        browser.until(lambda: any(map(is_wanted, browser.evaluate(script))), f"a line in {selector}", 2 * WAIT)
+    except AssertionError as error:
+        raise AssertionError(f"{selector} shows {browser.evaluate(script)}") from error
 
 
 def failed(task_id: str, at: float, exception: str) -> list[dict[str, object]]:
@@ -217,10 +226,8 @@ class TestIncident:
 
         for name in gone:
             house.processes[name].kill()
-        for name in gone:                                     # each is declared lost at a different time
-            browser.wait_text(".verdict h1", name)
-        lost = browser.wait_text(".verdict h1", "stopped sending heartbeats")
-        assert all(name in lost for name in gone)
+        # Each is declared lost at a different time.
+        wait_for_line(browser, ".verdict h1", lambda line: all(text in line for text in [*gone, LOST]))
 
         # A new version fails one kind of task.
         with EventSender(house.broker) as sender:
@@ -236,15 +243,21 @@ class TestIncident:
         browser.wait_text(".changes li", "web@shop restarted with shop 2.5.0 Linux, before shop 2.4.1 Linux")
         browser.wait_text("tr[data-key='shop.charge_card KeyError']", "KeyError('iban')")
 
-        lines = browser.evaluate(FINDINGS)
-        assert len(lines) <= 4 and all("critical" in line for line in lines[:2]), lines
-        assert "stopped sending heartbeats" in lines[0] and "no consumer" in lines[1]
+        # On a busy machine, a late heartbeat or a slow server adds a line for a while.
+        def is_in_order(lines):
+            is_critical = 2 <= len(lines) <= 4 and all("critical" in line for line in lines[:2])
+            return is_critical and LOST in lines[0] and "no consumer" in lines[1]
+
+        try:
+            browser.until(lambda: is_in_order(browser.evaluate(FINDINGS)), "the newest cause first", 2 * WAIT)
+        except AssertionError as error:
+            raise AssertionError(f"the lines are {browser.evaluate(FINDINGS)}") from error
         # Metrics and charts are still in the first 900 pixels.
         assert browser.evaluate("document.querySelector('.chart canvas').getBoundingClientRect().top") < 900
 
         # Recent events are marks on each chart.
-        fell = browser.wait_text(".changes li", "stopped responding")
-        assert any(name in fell for name in gone)
+        wait_for_line(browser, ".changes li",
+                      lambda line: "stopped responding" in line and any(name in line for name in gone))
         marked = ("Object.values(window.Chart?.instances ?? {}).filter(one => one.options.plugins.marks.lines.length)"
                   ".map(one => one.canvas.ariaLabel.split(',')[0]).sort()")
         try:

@@ -96,14 +96,21 @@ def test_redis_that_takes_no_results(worker: Start, queue: str, make_app: MakeAp
     redis.config_set("maxmemory", "1")
     try:
         results = [app.send_task("examples.add", (number, 1)) for number in range(50)]
-        eventually(lambda: ready(process)[0] == 503, WAIT, what="a word from its health")
-        assert "maxmemory" in ready(process)[1]
-        assert process.counted(re.compile("storing results")) == 1
+        assert [result.get(timeout=WAIT) for result in results] == [number + 1 for number in range(50)]
+        status, report = ready(process)
+        # More workers would help, so new ones must become ready.
+        assert status == 200 and "raise maxmemory" in report
+
+        # It is larger than the server's reserve.
+        large = app.send_task("examples.echo", ("x" * 8_000_000,))
+        process.wait_for_log("storing results")
+        assert process.counted(re.compile("storing results")) == 1 and not large.ready()
     finally:
         redis.config_set("maxmemory", before["maxmemory"])
         redis.config_set("maxmemory-policy", before["maxmemory-policy"])
-    assert [result.get(timeout=WAIT) for result in results] == [number + 1 for number in range(50)]
+    assert len(large.get(timeout=WAIT)) == 8_000_000
     process.wait_for_log("recovered after")
+    eventually(lambda: "maxmemory" not in ready(process)[1], WAIT, what="the end of both problems")
     assert ready(process)[0] == 200
 
 

@@ -39,17 +39,37 @@ def test_no_plan_has_fewer_runs():
     assert len(plan.runs()) == len(table.ACCIDENTS) * len(table.POOLS)
 
 
-def test_the_fixed_part_has_every_value():
+def test_the_fixed_part_has_every_value_but_the_pressures():
     used = {value for run in plan.fixed_runs() for case in run.held for value in (*run.values, *case.values)}
-    assert used == {name for names in LISTS for name in names}
+    assert used == {name for names in LISTS for name in names} - {"redis-full", "memory-alarm", "disk-alarm"}
 
 
 def test_each_broker_has_every_run_and_in_the_fixed_part_every_feature_sender_and_ending():
     for broker in table.BROKERS:
-        assert [run.cases for run in plan.all_runs() if run.broker == broker] == [run.cases for run in plan.runs()]
+        possible = [run for run in plan.runs() if broker == "on-rabbitmq" or run.accident != "disk-alarm"]
+        assert [run.cases for run in plan.all_runs() if run.broker == broker] == [run.cases for run in possible]
         fixed = [run for run in plan.fixed_runs() if run.broker == broker]
         used = {value for run in fixed for case in run.cases for value in case.values}
         assert used == {*plan.TASK_FEATURES, *table.SENDERS, *table.ENDINGS}
+
+
+@pytest.mark.parametrize(
+    ("values", "positions"),
+    [
+        (["memory-alarm", "limit", "debounce", "gateway", "failure"], "abc"),
+        (["redis-full", "unique"], "abc"),
+        (["disk-alarm", "pause"], "a"),
+        (["disk-alarm", "solo"], "a"),
+        (["memory-alarm", "chain"], ""),
+        (["memory-alarm", "retry"], ""),
+        (["memory-alarm", "reject"], ""),
+        (["redis-full", "session"], ""),
+        (["broker-restart"], ""),
+    ],
+)
+def test_tasks_that_send_nothing_must_finish_under_pressure(values, positions):
+    run = plan.run_with(values)
+    assert rules.Subject(run, run.cases[0], Ledger()).unhindered() == [f"k0{position}" for position in positions]
 
 
 def runs(tag, parts=(0, 1, 2), name=None, worker="first", attempt=0):
@@ -124,6 +144,8 @@ def test_a_good_ledger_passes(values, lines):
         ([], [*GOOD, line("dead", "k0a")], "k0a is a dead letter"),
         (["reject"], GOOD, "k0a was rejected, but is not a dead letter"),
         ([], [*GOOD, {"event": "left", "what": "a slot"}], "still held at the end: a slot"),
+        (["memory-alarm"], [line("stalled", "k0b"), *GOOD], "k0b sends nothing, but has not finished"),
+        (["redis-full"], [*GOOD, *runs("k0a", name="again", attempt=1)], "k0a has started attempt 1"),
         (["limit"], OVERLAPPING, "k0b has started while k0a was running"),
         (["unique"], OVERLAPPING, "k0b has started while its duplicate k0a was running"),
         (["partition"], OVERLAPPING, "k0b has started while k0a was running"),

@@ -4,6 +4,7 @@ import os
 import signal
 import sys
 import time
+from datetime import datetime, timedelta
 
 import pytest
 from support.python_apps import ended
@@ -79,6 +80,23 @@ def test_a_due_countdown_passes_the_backlog(proj):
     stays(lambda: not proj.notes("ran"), due + 1.5 - time.time(), what="a busy slot")
     proj.open()
     assert labels(proj, 31) == ["due", *range(30)]
+
+
+def test_due_tasks_start_in_the_order_of_their_etas(proj):
+    """The ETAs are a microsecond apart, and the latest is sent first. Some are near enough for the worker to hold."""
+    proj.write(TASKS).start("-c", "1")
+    count = 30
+
+    def runs_in_order(delay):
+        """On a stalled machine, a task can be due before the worker or the broker has passed it on."""
+        before = len(proj.notes("ran"))
+        eta = datetime.now().astimezone() + timedelta(seconds=delay)
+        for number in reversed(range(count)):
+            proj.send("quick", number, eta=eta + timedelta(microseconds=number))
+        return labels(proj, before + count)[before:] == list(range(count))
+
+    eventually(lambda: runs_in_order(3), 60, what="long countdowns in order")
+    eventually(lambda: runs_in_order(1.5), 60, what="short countdowns in order")
 
 
 def test_the_revocation_of_a_delayed_task_outlasts_the_others(proj):

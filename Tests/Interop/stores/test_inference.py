@@ -5,7 +5,6 @@ import math
 import struct
 import time
 import uuid
-from itertools import pairwise
 
 import pytest
 
@@ -40,9 +39,9 @@ def start(worker, new_queue, models, redis):
     prefix = f"test:{uuid.uuid4().hex}:"
     name = new_queue()
 
-    def make(queue=name, instances=None, retry=None, env=None, **settings):
+    def make(queue=name, instances=None, retry=None, env=None, concurrency=128, **settings):
         inference = {**QUICK, "key_prefix": prefix, "instances": [one.url for one in models] if instances is None else instances, **settings}
-        settings = {"routes": ["ai.inference.*"], "concurrency": 128, "prefetch": 512,
+        settings = {"routes": ["ai.inference.*"], "concurrency": concurrency, "prefetch": 512,
                     "retry": retry or {"max_retries": 5, "backoff": ["300ms"]}}
         process = worker({queue: catalogue.queue(**settings)}, top={"inference": inference}, program=[CHARD, "worker"],
                          env=env)
@@ -386,7 +385,7 @@ def test_a_conversation_stays_within_max_prompt_and_stays_deleted(start, send, m
 
 def test_work_is_spread_by_what_is_outstanding(start, send, models):
     models[0].change(mode="hang")
-    worker = start()
+    worker = start(instances=[{"url": one.url, "max_calls": 3} for one in models])
 
     def generate():
         return send(worker, "generate", model="chard-test", prompt=text())
@@ -459,106 +458,37 @@ def test_a_frozen_instance_is_left_after_its_time(start, send, models):
     assert time.monotonic() - begin < 3, "a failed health check, the timeout and one retry take about a second"
 
 
-def test_without_any_instance_tasks_wait_as_the_queue_says(start, send, models):
-    for server in models:
-        server.kill()
-    worker = start(retry={"max_retries": 1, "backoff": ["100ms"]}, breaker={**QUICK["breaker"], "min_calls": 100})
-    lost = send(worker, "generate", model="chard-test", prompt=text())
-    with pytest.raises(Exception, match='no instance can serve model "chard-test" now') as caught:
-        lost.get(timeout=WAIT)
-    assert type(caught.value).__name__ == "InferenceUnavailable"
-
-
-def test_tasks_come_back_with_an_instance(start, send, models):
-    for server in models:
-        server.kill()
-    worker = start(retry={"max_retries": 60, "backoff": ["300ms"]})
-    prompt = text()
-    result = send(worker, "generate", model="chard-test", prompt=prompt)
-    eventually(lambda: result.state == "RETRY", what="a retry")
-    models[0].start()
-    assert result.get(timeout=WAIT)["text"] == models[0].generated(prompt)
-
-
-# --- breakers ---------------------------------------------------------------------------------------------------------
-
-def breaker(redis, start, server):
-    """Its phase as Redis has it: closed, open or probing."""
-    state = redis.hget(f"{start.prefix}breaker:{server.url}", "state")
-    return next(iter(json.loads(state)["phase"])) if state else None
-
-
-def test_the_breaker_opens_for_all_workers_and_closes_after_one_probe(start, send, models, redis, new_queue):
-    settings = {"breaker": {"window": "30s", "min_calls": 6, "open_for": "2s"}, "instances": [models[0].url],
-                "retry": {"max_retries": 0}}
-    first, second = start(**settings), start(queue=new_queue(), **settings)
-    assert send(second, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)      # it knows its instance
-    models[0].change(mode="status", status=500)
-
-    def fails(worker):
-        with pytest.raises(Exception, match="no instance can serve"):
-            send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
-    for _ in range(6):
-        fails(first)
-    eventually(lambda: breaker(redis, start, models[0]) == "open", what="an open breaker in Redis")
-    second_sees = re_open(models[0])
-    second.wait_for_log(second_sees, 10)
-    calls = models[0].calls()
-    for worker in (first, second):
-        for _ in range(5):
-            fails(worker)
-    opened, calls = calls, models[0].calls()
-
-    # Half-open: one call, which fails, and it is open again.
-    models[0].change(mode="status", status=500, delay=0.3)
-    eventually(lambda: sends_many(send, (first, second)) and models[0].calls() > calls, 60, every=0.2, what="the probe")
-    # On a slow machine, `open_for` passes several times. Each time, one call is allowed.
-    gaps = [after - before for before, after in pairwise(models[0].report()["arrivals"][opened - 1:])]
-    assert min(gaps) > 1.9, "an open breaker let calls through, or more than one probe"
-    eventually(lambda: breaker(redis, start, models[0]) == "open", what="the breaker to open again")
-
-    models[0].restore()
-    eventually(lambda: answers(send, first), 60, every=0.1, what="the breaker to close")
-    eventually(lambda: answers(send, second), 60, every=0.1, what="the breaker to close for the second worker, too")
-    assert breaker(redis, start, models[0]) == "closed"
-
-
-def test_a_restarted_instance_does_not_wait_for_its_breaker(start, send, models):
-    worker = start(breaker={"min_calls": 1, "open_for": "1h"}, instances=[models[0].url], retry={"max_retries": 0})
+def test_tasks_wait_through_an_outage_without_a_retry(start, send, make_app, models, redis):
+    """The worker starts during the outage, and its only slot stays free."""
     models[0].kill()
-    assert not answers(send, worker)
-    worker.wait_for_log(re_open(models[0]), WAIT)
+    worker = start(instances=[models[0].url], retry={"max_retries": 0}, concurrency=1)
+    app, session, prompt = make_app(), f"chat-{uuid.uuid4().hex}", text()
+    question = [{"role": "user", "content": "one"}]
+    chat = send(worker, "chat", model="chard-test", session_id=session, messages=question)
+    twins = [send(worker, "generate", model="chard-test", prompt=prompt, cache=True) for _ in range(2)]
+    vectors, revoked = (send(worker, "embed", model="all-minilm", texts=[text()]) for _ in range(2))
+    eventually(lambda: {one.state for one in (chat, *twins, vectors, revoked)} == {"RETRY"}, what="all tasks to wait")
+    revoked.revoke()
+    expiring = app.send_task("ai.inference.embed", ("all-minilm", [text()]), queue=worker.queue, expires=1)
+    eventually(lambda: {revoked.state, expiring.state} == {"REVOKED"}, WAIT, what="two tasks to end during the outage")
+    report = app.send_task("system.health.check", queue=worker.queue).get(timeout=WAIT)
+    assert not report["checks"][f"inference:{models[0].url}"]["ok"], report
+
     models[0].start()
-    eventually(lambda: answers(send, worker), WAIT, every=0.1, what="the breaker to close")
-
-
-def re_open(server):
-    return f"circuit breaker for {server.url} opened"
-
-
-def answers(send, worker):
-    try:
-        return send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
-    except Exception as error:
-        assert "no instance can serve" in str(error)
-        return None
-
-
-def sends_many(send, workers):
-    """Ten at once from each, all of which fail."""
-    results = [send(worker, "generate", model="chard-test", prompt=text()) for worker in workers for _ in range(10)]
-    for result in results:
-        with pytest.raises(Exception, match="no instance can serve"):
-            result.get(timeout=WAIT)
-    return True
+    assert {one.get(timeout=WAIT)["text"] for one in twins} == {models[0].generated(prompt)}
+    assert vectors.get(timeout=WAIT)["dimensions"] == 384
+    assert chat.get(timeout=WAIT)["history"]["messages"] == 0
+    second = send(worker, "chat", model="chard-test", session_id=session, messages=question).get(timeout=WAIT)
+    assert second["history"]["messages"] == 2
+    assert worker.log().count("tasks that need this model server wait in the broker") == 1
 
 
 def test_with_an_open_breaker_the_other_instance_answers(start, send, models):
     models[0].change(mode="status", status=500)
-    worker = start(breaker={**QUICK["breaker"], "open_for": "60s"})
+    worker = start(breaker={**QUICK["breaker"], "open_for": "1h"})
     for _ in range(20):
         send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)
-    worker.wait_for_log(re_open(models[0]), 10)
+    worker.wait_for_log(f'{models[0].url}: the circuit breaker for "chard-test" is open', 10)
     calls = models[0].calls()
     for _ in range(10):
         answer = send(worker, "generate", model="chard-test", prompt=text()).get(timeout=WAIT)

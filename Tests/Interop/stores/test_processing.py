@@ -106,6 +106,14 @@ def test_a_failed_index_leaves_nothing_to_find(wrong_input, tenants):
         wrong_input.send("search", text="fine", **notes).get(timeout=WAIT)
 
 
+def test_only_searches_cache_embeddings_in_the_result_backend(wrong_input, tenants, redis):
+    notes, before = {"tenant_id": tenants[0], "collection": "uncached"}, set(redis.keys("*inference:cache:*"))
+    wrong_input.send("index", documents=[uuid.uuid4().hex], **notes).get(timeout=WAIT)
+    assert set(redis.keys("*inference:cache:*")) <= before
+    wrong_input.send("search", text=uuid.uuid4().hex, **notes).get(timeout=WAIT)
+    assert len(set(redis.keys("*inference:cache:*")) - before) == 1
+
+
 def test_a_tenant_sees_nothing_of_another(stores, tenants):
     ask, agent = stores(), str(uuid.uuid4())
     neighbour = tenants[0] + 1 if tenants[0] % 10 < 9 else tenants[0] - 1           # of the same partition

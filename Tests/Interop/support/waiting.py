@@ -6,15 +6,17 @@ def eventually(condition, timeout=30.0, every=None, what="the condition"):
     """Calls `condition` until it answers something true and returns that; AssertionError after `timeout` seconds.
 
     `every`: seconds between calls; without it they begin at 10 ms and grow to 100 ms, for asking costs time too.
+    After a slow call it pauses for at least as long as that call took, up to a second, to leave the server its time.
     """
     end, pause = time.monotonic() + timeout, every or 0.01
     while True:
+        asked = time.monotonic()
         answer = condition()
         if answer:
             return answer
         if time.monotonic() > end:
             raise AssertionError(f"waited {timeout:g} s in vain for {what}; last answer: {answer!r}")
-        time.sleep(pause)
+        time.sleep(max(pause, min(time.monotonic() - asked, 1)))
         if every is None:
             pause = min(pause * 1.25, 0.1)
 

@@ -54,7 +54,7 @@ struct LineTimingTests {
         #expect(labels.count >= 7 * slots)
     }
 
-    @Test(arguments: [true, false]) func aDueTaskPassesItsRateLimitedBacklog(hasRedis: Bool) async throws {
+    @Test(arguments: [true, false]) func dueTasksTakeTurnsWithTheirRateLimitedBacklog(hasRedis: Bool) async throws {
         let labels = try await VirtualClock.onThread {
             let world = try Self.limited(to: "2/s", hasRedis: hasRedis)
             var options = SendOptions()
@@ -65,7 +65,7 @@ struct LineTimingTests {
             return world.labels
         }
         #expect(labels.count == 35)
-        #expect(labels.indices.filter { labels[$0] == "due" } == Array(7..<12))
+        #expect(labels.indices.filter { labels[$0] == "due" } == [8, 10, 12, 14, 16])
     }
 
     @Test(arguments: [true, false]) func theHigherPriorityGoesFirst(isParkedHigher: Bool) async throws {

@@ -130,7 +130,7 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             try await results.store(ResultDocument(taskID: id, status: state, result: JSONWriter.bytes(exception)))
             return PythonJobResult(name == "revoked" ? .revoked : .failed)
         } catch {
-            throw PythonHelper.Failure(description: "\(error)", isTransient: true)
+            throw PythonHelper.Failure(description: "\(error)", cause: .unknown)
         }
     }
 

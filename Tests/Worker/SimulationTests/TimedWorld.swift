@@ -48,14 +48,19 @@ final class TimedWorld {
         let labels = Mutex<[String]>([])
         let interruptions = Atomic(0)
         let losesConfirm = Atomic(false)
+        let published = Atomic(0)
+        let storeCalls = Atomic(0)
     }
 
     let clock = VirtualClock()
     let log = Tally<String>()
+    /// Only for a world with one worker.
+    let alarm = SimulatedAlarm()
     /// While it is set, the workers' connections do nothing, and a test can take their output itself.
     var isBrokerStalled = false
     private let hasLeases: Bool
     private let hasRedis: Bool
+    private let server: ServerTurnTests.Server?
     private let latency: Dice?
     private let servers: MemoryServers
     private let configuration: WorkerConfiguration
@@ -70,6 +75,10 @@ final class TimedWorld {
     var labels: [String] { record.labels.withLock { $0 } }
     /// The attempts that were told to stop.
     var interruptions: Int { record.interruptions.load(ordering: .relaxed) }
+    /// How many messages the workers have published.
+    var published: Int { record.published.load(ordering: .relaxed) }
+    /// How many requests the workers have made to Redis. Each is counted on its way there and back.
+    var storeRequests: Int { record.storeCalls.load(ordering: .relaxed) / 2 }
     var engine: Engine { workers[0].engine }
     /// The states that workers have stored.
     private(set) var states: [TaskState] = []
@@ -81,6 +90,7 @@ final class TimedWorld {
     ///   - hasRedis: Whether workers have a store for flow control.
     ///   - latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
     ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
+    ///   - server: A server with bounded calls, whose tasks each worker registers.
     init(
         slots: Int? = nil,
         maxPriority: Int? = nil,
@@ -90,11 +100,13 @@ final class TimedWorld {
         hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
+        server: ServerTurnTests.Server? = nil,
         _ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }
     ) throws {
         self.latency = latency
         self.hasLeases = hasLeases
         self.hasRedis = hasRedis
+        self.server = server
         var task = TaskSettings(TimedTask.name)
         var queue = QueueSettings(name: "q")
         var configuration = WorkerConfiguration()
@@ -129,7 +141,9 @@ final class TimedWorld {
     func addWorker(only names: Set<String>? = nil) throws {
         var faults = MemoryLink.Faults()
         faults.hasLeases = hasLeases
+        faults.redis = { [record] in record.storeCalls.add(1, ordering: .relaxed) }
         faults.published = { [record] _ in
+            record.published.add(1, ordering: .relaxed)
             guard record.losesConfirm.exchange(false, ordering: .relaxed) else { return nil }
             return BrokerError(kind: .timedOut, attempt: "publishing", reason: "the confirm was lost")
         }
@@ -137,7 +151,7 @@ final class TimedWorld {
             faults.latency = { [clock] in try? await clock.sleep(for: .milliseconds(latency.pick(1, 30))) }
         }
         let link = MemoryLink(to: servers, faults: faults)
-        let celery = celery(link)
+        let celery = celery(link, isBehindAlarm: true)
         celery.register(TimedTask.self) { [clock, record] task, context in
             record.starts.withLock { $0.append(clock.elapsed) }
             if let label = task.x?.stringValue { record.labels.withLock { $0.append(label) } }
@@ -158,6 +172,7 @@ final class TimedWorld {
             if task.work > 0 { try await clock.sleep(for: .seconds(task.work)) }
             return 0
         }
+        server?.register(in: celery, clock)
         var options = Engine.Options()
         options.isStepped = true
         let queues = configuration.consumedQueues.filter { names?.contains($0.name) ?? true }
@@ -225,6 +240,9 @@ final class TimedWorld {
         servers.broker { $0.routing.declare(queue) }
     }
 
+    /// Sets from how many lines a key gets no holding queue, without the reserve and with it.
+    func limitLines(to maxLines: (Int, Int)) { servers.holds { $0.maxLines = maxLines } }
+
     func state(of id: String) -> TaskState? { servers.results { $0.documents[id]?.status } }
 
     func run(until time: Int) {
@@ -239,12 +257,10 @@ final class TimedWorld {
         }
     }
 
-    private func celery(_ link: MemoryLink) -> Celery {
-        Celery(
-            configuration: configuration,
-            logger: .telling(log),
-            stores: link.stores(withHolds: hasRedis, withLeases: true)
-        )
+    private func celery(_ link: MemoryLink, isBehindAlarm: Bool = false) -> Celery {
+        var stores = link.stores(withHolds: hasRedis, withLeases: true)
+        if isBehindAlarm { stores.broker = SimulatedAlarm.BlockingBroker(base: MemoryBroker(link: link), alarm: alarm) }
+        return Celery(configuration: configuration, logger: .telling(log), stores: stores)
     }
 
     private func settle() {

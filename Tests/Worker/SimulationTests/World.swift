@@ -30,6 +30,11 @@ final class World: Sendable {
         hasLeases = seed % 4 == 2
         servers = MemoryServers(clock: clock)
         self.logger = logger
+        // Some histories have so few holding queues that keys wait in overflow queues.
+        if seed % 7 == 5 {
+            let maxLines = [(0, 0), (0, 3), (1, 3)][seed / 7 % 3]
+            servers.holds { $0.maxLines = maxLines }
+        }
     }
 
     /// A worker's connection, whose requests overtake each other and sometimes fail.

@@ -106,6 +106,7 @@ class Executor:
 
         job.waits_in_place = bool(flags & channel.WAITS_IN_PLACE)
         job.is_broker_blocked = bool(flags & channel.BROKER_IS_BLOCKED)
+        job.acks_late = bool(flags & channel.LATE)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:
@@ -116,7 +117,7 @@ class Executor:
 
         token = current_job.set(job)
         try:
-            if info["redelivered"] and flags & channel.LATE and request.get("chord"):
+            if info["redelivered"] and job.acks_late and request.get("chord"):
                 chords.release_claim(task.backend, request.get("group"))
             return self._trace(job, message)
         except Exception as error:

@@ -8,6 +8,7 @@ from kombu import compression
 
 from .._common import redis_transport
 from .._patches import shortcuts
+from . import body_size
 
 
 class Message:
@@ -55,6 +56,7 @@ class Message:
 
     def unpack(self, accept: set[str]) -> None:
         """Sets `payload`, and converts the headers of protocol 1 to those of protocol 2."""
+        body_size.check(self.body, self.headers.get("compression"))
         payload = self.decode(accept)
         if isinstance(payload, dict):
             convert = hybrid_to_proto2 if "task" in self.headers else proto1_to_proto2

@@ -99,3 +99,51 @@ class TokenProducer(_StandIn):
     def basic_publish(self, message: Any, **options: Any) -> Any:
         self._attempts += 1
         return self.producer.channel.basic_publish(message, **options)
+
+
+class _ConnectionBlocked(Exception):
+    """RabbitMQ has an alarm, and will not confirm the message before its end."""
+
+
+class AlarmAwareProducer(TokenProducer):
+    """Waits for a confirm, unless RabbitMQ blocks the connection. The message then stays in it, as under Celery."""
+
+    def is_blocked(self) -> bool:
+        """Returns whether an earlier message still lacks its confirm, so that the connection must not be used."""
+        channel = vars(self.producer).get("_chard_blocked_channel")
+        if channel is None:
+            return False
+        try:
+            while self.producer._chard_blocked_channel:
+                channel.connection.drain_events(timeout=0)
+        except TimeoutError:
+            return True
+        except (AttributeError, OSError, amqp.AMQPError):
+            # The channel has closed, and kombu replaces it.
+            self._unblock()
+        return False
+
+    def basic_publish(self, message: Any, **options: Any) -> Any:
+        channel = self.producer.channel
+        connection = channel.connection
+        if connection is None:
+            return super().basic_publish(message, **options)
+        sent_before = connection.bytes_sent
+
+        def stop_waiting(_reason: str) -> None:
+            if connection.bytes_sent != sent_before:
+                raise _ConnectionBlocked
+
+        connection.on_blocked = stop_waiting
+        try:
+            return super().basic_publish(message, **options)
+        except _ConnectionBlocked:
+            self.producer._chard_blocked_channel = channel
+            for event in ("basic_ack", "basic_nack"):
+                channel.events[event] = {self._unblock}
+            return None
+        finally:
+            connection.on_blocked = None
+
+    def _unblock(self, *_confirm: Any) -> None:
+        self.producer._chard_blocked_channel = None

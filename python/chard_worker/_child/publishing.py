@@ -8,7 +8,8 @@ runs its task once. `PythonPublisher.swift` is the other side.
 * What the worker cannot send to RabbitMQ, such as a message for another broker, is confirmed by kombu, with a token.
 
 On Redis, kombu sends the last two kinds unchanged, because it waits for each reply. It also does so during a RabbitMQ
-alarm, which would never end if every child waited for a confirm.
+alarm, which would never end if every child waited for a confirm. It then also sends what continues the task, unless a
+second run would send that again: a kill would lose all that the worker's memory had collected.
 """
 
 import contextlib
@@ -29,7 +30,7 @@ from .._patches import tracer
 from .._runtime.calls import call_ids
 from .._settings import declarations
 from . import sends
-from .producers import ConnectedRecorder, Recorder, TokenProducer
+from .producers import AlarmAwareProducer, ConnectedRecorder, Recorder, TokenProducer
 
 logger = get_logger("chard.broker")
 #: A plugin's exchange, such as x-delayed-message, reports every message as unroutable.
@@ -61,6 +62,8 @@ def install(app: Any) -> None:
 
         job = current_job.get()
         is_redis = driver == "redis"
+        if job and job.is_broker_blocked and not _would_be_sent_again(job, headers):
+            return original(producer, *args, **options)
         if job and job.is_traced and _continues_task(job, headers):
             is_own_broker = _broker_address(connection) == _broker_address(own_connection())
             if is_own_broker and sends.may_call(job, from_any_thread=headers.get("id") == job.request["id"]):
@@ -97,11 +100,15 @@ def _worker_can_replace(producer: Any, own_connection: Any) -> bool:
 
 
 def _publish_confirmed(producer: Any, publish: Callable[[Any], Any]) -> Any:
-    """Calls `publish` with a producer for the same broker that adds a token and waits for the confirm."""
+    """Calls `publish` with a producer for the same broker that adds a token and waits for the confirm.
+
+    During an alarm it waits only if the app has asked for confirms, because the caller may be the main process.
+    """
     if producer.on_return or producer.connection.transport_options.get("confirm_publish"):
         return publish(TokenProducer(producer))
     with pools.producers[_with_confirms(producer.connection)].acquire(block=True) as confirming:
-        return publish(TokenProducer(confirming))
+        waiting = AlarmAwareProducer(confirming)
+        return publish(TokenProducer(producer) if waiting.is_blocked() else waiting)
 
 
 def _with_confirms(connection: Any) -> Any:
@@ -119,6 +126,14 @@ def _continues_task(job: Job, headers: dict[str, Any]) -> bool:
     request = job.request
     in_workflow = job.has_next_step or any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
     return headers.get("id") == request["id"] or (in_workflow and _is_sent_by_celery())
+
+
+def _would_be_sent_again(job: Job, headers: dict[str, Any]) -> bool:
+    """Returns whether a kill of the worker would bring about this message again.
+
+    A chord's callback is sent only once, because Celery then deletes the chord's parts.
+    """
+    return job.acks_late and (headers.get("id") == job.request["id"] or not job.request.get("chord"))
 
 
 def _is_sent_by_celery() -> bool:

@@ -47,6 +47,8 @@ class Job:
     sends: Any = None
     #: Whether RabbitMQ has an alarm, during which it confirms nothing.
     is_broker_blocked = False
+    #: Whether the broker keeps the message until the task has ended.
+    acks_late = False
     #: Whether the worker may store a plain success, and that result as JSON.
     may_hand_over = False
     result = b""

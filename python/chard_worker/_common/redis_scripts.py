@@ -54,8 +54,8 @@ DELETE_METRIC = _script("metric_delete")
 
 IS_OWN = _script("is_own")
 PERMITS = _script("permits")
+IGNORE_MAXMEMORY = _script("ignore_maxmemory")
 
 STORE_RETRY = _script("result_store_retry")
-STORE_WHEN_FULL = _script("result_store_when_full")
 ADD_CHORD_PART = _script("chord_add_part")
 RELEASE_CHORD_CLAIM = _script("chord_release_claim")

@@ -14,11 +14,24 @@ from .. import _patches as patches
 from .. import signing
 from .._child.message import Message
 from .._common import django_connections
-from .._patches import outages, owner
-from .._protocol.channel import ACKNOWLEDGE, FAILED, REQUEUE, SUCCEEDED, UNSTORED, Channel, End, Order
+from .._patches import full_server, outages, owner
+from .._protocol.channel import (
+    ACKNOWLEDGE,
+    EXITED,
+    FAILED,
+    REQUEUE,
+    SUCCEEDED,
+    UNDECODABLE,
+    UNSTORED,
+    Channel,
+    End,
+    Order,
+)
+from ..encryption.keys import MissingKey
 from .control import Control
 from .duplicates import Duplicates
 from .endings import Endings
+from .hung_decoding import DecodingInterrupted
 from .reloading import Reloading
 
 logger = get_logger("celery.worker")
@@ -26,6 +39,8 @@ logger = get_logger("celery.worker")
 _BACKEND_CALLS = {"store_result", "get_task_meta"}
 #: Repeating a request cannot fix these errors.
 _PERMANENT_ERRORS = (ContentDisallowed, EncodeError, SerializerNotInstalled)
+#: An error inside one of these is due to a stored value, so it is permanent too.
+_DECODING_CALLS = {"decode_result", "meta_from_decoded"}
 
 
 class Helper:
@@ -37,6 +52,7 @@ class Helper:
     def __init__(self, worker: Any) -> None:
         accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
         self._app = worker.app
+        full_server.install(worker.app.backend)
         parts = Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept), Reloading(worker)
         self._parts = self, *parts
 
@@ -45,7 +61,7 @@ class Helper:
         if (order := channel.receive()) is None:
             return False
         # `WorkerShutdown` passes through and stops the worker.
-        end = End(FAILED, text="the app's code has stopped the worker")
+        end = End(EXITED, text="the app's code has stopped the worker")
         try:
             end = self._handle(order)
         finally:
@@ -75,11 +91,21 @@ class Helper:
             messages = [Message(fields, order.body)] if fields else []
             with owner.ending(messages[0].headers if messages else {}):
                 return method(*messages, **arguments) or End(SUCCEEDED)
+        except DecodingInterrupted:
+            return End(UNDECODABLE, text="decoding the message has blocked the app's main process")
         except Exception as error:
-            calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
-            if calls & _BACKEND_CALLS and not isinstance(error, _PERMANENT_ERRORS):
+            if _may_pass(error):
                 return End(UNSTORED, REQUEUE if outages.is_unavailable(error) else ACKNOWLEDGE, safe_repr(error))
             logger.exception("The app's code raised %r during %s", error, name)
             return End(FAILED, text=safe_repr(error))
         finally:
             django_connections.close_old()
+
+
+def _may_pass(error: Exception) -> bool:
+    """Whether the error comes from the result backend, and a later attempt may succeed."""
+    calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
+    if not calls & _BACKEND_CALLS or isinstance(error, _PERMANENT_ERRORS):
+        return False
+    # kombu wraps a serializer's error in one of its own.
+    return not calls & _DECODING_CALLS or isinstance(error.__context__, MissingKey)

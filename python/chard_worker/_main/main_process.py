@@ -6,7 +6,6 @@ for the worker's orders. `Sources/Worker/ChardEngine/Python/PythonMainProcess.sw
 
 import contextlib
 import functools
-import gc
 import os
 import signal
 import socket
@@ -19,7 +18,7 @@ from celery.utils.log import get_logger
 from celery.worker import state
 from celery.worker.worker import WorkController
 
-from .._child import children, gateway_ends
+from .._child import body_size, children, gateway_ends
 from .._child.children import Setup
 from .._common import own_threads
 from .._patches import outages, replies
@@ -114,12 +113,10 @@ class MainProcess:
             self._announce_shutdown(is_cold=False)
             worker_calls.ask("stopped")
             self._wait_while_stopping(lambda: False)
-        # At exit, Python closes the app's files only if it can collect them.
         if self._requests:
             with contextlib.suppress(OSError):
                 self._requests.socket.shutdown(socket.SHUT_RD)
         own_threads.join()
-        gc.unfreeze()
 
     def _announcing(self, method: Callable[..., None], is_cold: bool) -> Callable[..., None]:
         """Wraps `stop` or `terminate`, so that the worker is notified first."""
@@ -173,6 +170,8 @@ class MainProcess:
         elif order.kind == loader.DISCONNECTED:
             self._consumer.disconnected()
         else:
+            if order.kind == loader.START and order.argument:
+                body_size.limit = order.argument
             self._received.add(order.kind)
 
     def _start_role(self, number: int, role: Role, index: int, descriptor: int) -> None:

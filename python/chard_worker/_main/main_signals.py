@@ -12,6 +12,7 @@ from celery.worker import state
 from .._common.job import current_job
 from .._protocol.channel import FETCH_NOTICES
 from .._protocol.worker_calls import worker_calls
+from . import hung_decoding
 from .main_loop import MainLoop
 
 _FORWARDED = signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP
@@ -35,7 +36,7 @@ class MainSignals:
         os.register_at_fork(after_in_child=_reset_in_fork)
 
     def fetch_notices(self, frame: FrameType | None = None) -> None:
-        """Fetches and carries out the worker's pending requests to stop or to dump the stacks."""
+        """Fetches and carries out the worker's pending requests: to stop, to dump the stacks or to end a decoding."""
         self._depth += 1
         try:
             notices = worker_calls.ask("notices") or []
@@ -46,6 +47,9 @@ class MainSignals:
                     self._deferred.append(notice)
                 elif notice["name"] == "stack":
                     faulthandler.dump_traceback(2)
+            # This comes last, because it may raise.
+            if any(notice["name"] == "interrupt_decoding" for notice in notices):
+                hung_decoding.interrupt()
         finally:
             self._depth -= 1
             if not self._depth:

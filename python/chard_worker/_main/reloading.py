@@ -28,7 +28,7 @@ from .._protocol.loader import Loader
 _SIGNALS = ("celeryd_init", "worker_init", "celeryd_after_setup", "worker_ready", "worker_shutdown")
 #: The receivers, threads and exit handlers of these packages concern only their own process.
 _HARMLESS_PACKAGES = {
-    *("celery", "kombu", "billiard", "chard_worker", "logging", "multiprocessing", "weakref"),
+    *("celery", "kombu", "billiard", "chard_worker", "gc", "logging", "multiprocessing", "weakref"),
     *("certifi", "colorama", "opentelemetry", "sentry_sdk"),
 }
 _SHARED_DEVICES = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom", "/dev/tty", "/dev/pts/", "/dev/console")

@@ -28,6 +28,10 @@ class DecryptionError(ValueError):
     """The data is damaged, or its key is not in the key file."""
 
 
+class MissingKey(DecryptionError):
+    """The data can be read once an operator has added its key."""
+
+
 class KeyRing:
     """The keys of one file, which is read again every second while it is in use."""
 
@@ -96,9 +100,9 @@ def decrypt(text: str) -> bytes:
     if not parts or len(data) < _SALT_BYTES + _NONCE_BYTES + _TAG_BYTES:
         raise DecryptionError("the encrypted data is damaged")
     if _ring is None:
-        raise DecryptionError("the data is encrypted; call chard_worker.encryption.setup(app, key_file)")
+        raise MissingKey("the data is encrypted; call chard_worker.encryption.setup(app, key_file)")
     if (key := _ring.key(parts[2])) is None:
-        raise DecryptionError(f"the data is encrypted with the key {parts[2]}, which is not in the key file")
+        raise MissingKey(f"the data is encrypted with the key {parts[2]}, which is not in the key file")
 
     from cryptography.exceptions import InvalidTag
 

@@ -21,7 +21,7 @@ struct CompletionReading {
 
     /// - Throws: When the stream ended before the answer did.
     func finished() throws -> ModelCompletion {
-        guard isComplete else { throw ModelServerError.unreachable("the response was truncated") }
+        guard isComplete else { throw ModelServerError.connectionLost("the response was truncated") }
         var completion = ModelCompletion(
             text: text,
             finishReason: finishReason ?? "",

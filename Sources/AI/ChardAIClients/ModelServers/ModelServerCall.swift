@@ -27,7 +27,7 @@ struct ModelServerCall: Sendable {
         let silence = body[member: "tools"] == nil ? limits.silence : max(limits.silence, beginning)
         let stream = HTTPCall.StreamLimits(silence: silence, beginning: beginning, maxLine: limits.maxLine)
         let hasBegun = Mutex(false)
-        let answer = try await explaining(hasBegun.withLock { $0 } ? silence : beginning) {
+        let answer = try await send(call, limit: hasBegun.withLock { $0 } ? silence : beginning) { call in
             try await call.lines(stream) { line in
                 hasBegun.withLock { $0 = true }
                 try onLine(line)
@@ -39,7 +39,7 @@ struct ModelServerCall: Sendable {
     private func whole(_ method: String, _ body: [UInt8], within limit: Duration) async throws -> [UInt8] {
         var call = self.call(method, body)
         call.timeout = min(limit, limits.total)
-        let answer = try await explaining(call.timeout) { try await call.send() }
+        let answer = try await send(call, limit: call.timeout) { try await $0.send() }
         try check(answer)
         return answer.body
     }
@@ -58,17 +58,24 @@ struct ModelServerCall: Sendable {
     }
 
     /// - Parameter limit: What was waited for when time is over.
-    private func explaining(
-        _ limit: @autoclosure () -> Duration,
-        _ work: () async throws -> HTTPCall.Answer
+    private func send(
+        _ call: HTTPCall,
+        limit: @autoclosure () -> Duration,
+        _ work: (HTTPCall) async throws -> HTTPCall.Answer
     ) async throws -> HTTPCall.Answer {
+        let wasSent = Mutex(false)
+        var call = call
+        call.onSend = { wasSent.withLock { $0 = true } }
         do {
-            return try await work()
+            return try await work(call)
         } catch let failure as HTTPCall.Failure {
+            guard wasSent.withLock({ $0 }) else {
+                throw ModelServerError.unreachable(failure == .timedOut ? "connecting timed out" : "\(failure)")
+            }
             switch failure {
             case .timedOut: throw ModelServerError.timedOut(after: limit())
             case .tooLarge: throw ModelServerError.garbage("it exceeds the size limit")
-            case .unreachable(let reason), .invalid(let reason): throw ModelServerError.unreachable(reason)
+            case .unreachable(let reason), .invalid(let reason): throw ModelServerError.connectionLost(reason)
             }
         }
     }
@@ -78,6 +85,10 @@ struct ModelServerCall: Sendable {
         switch answer.status {
         case 200..<300: return
         case 401, 403: throw ModelServerError.unauthorized(status: answer.status)
+        // Only OpenAI's code counts, because other providers also speak of a quota when they limit the rate.
+        case 402,
+            429 where String(decoding: answer.body, as: UTF8.self).contains("insufficient_quota"):
+            throw ModelServerError.quotaExhausted(status: answer.status, message: message())
         case 404 where Self.isMissingModel(message()): throw ModelServerError.unknownModel(message())
         case 408, 429, 500...:
             throw ModelServerError.reported(status: answer.status, message: message(), retryAfter: answer.retryDelay)

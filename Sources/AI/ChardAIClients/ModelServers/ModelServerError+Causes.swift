@@ -27,7 +27,9 @@ extension ModelServerError {
 
         let isUnsupported = status == 501
         let isRequestMistake = [200, 500].contains(status) && requestMistakes.contains(where: text.contains)
-        if isUnsupported || isRequestMistake {
+        // OpenAI's response to a request that alone exceeds the tokens per minute, so that waiting cannot help.
+        let exceedsRateLimit = status == 429 && text.hasPrefix("request too large")
+        if isUnsupported || isRequestMistake || exceedsRateLimit {
             return .refused(status: status, message: message)
         }
         return .failed(status: status, message: message, retryAfter: retryAfter)

@@ -46,6 +46,12 @@ extension CompletionTask {
         }
     }
 
+    /// The service at which the task needs a turn before it starts. Nil if it needs no call of its own.
+    func service(_ inference: InferenceTasks, _ message: TaskMessage) async -> String? {
+        guard let request = try? request() else { return nil }
+        return await inference.service.service(for: request, usesCache: cache, owner: KeyScope(ownerOf: message).prefix)
+    }
+
     /// A request with the arguments that both tasks have.
     func request(_ input: ModelRequest.Input) throws -> ModelRequest {
         var request = ModelRequest(model: model, input: input, options: try optionMap())

@@ -22,11 +22,17 @@ struct InferenceTasks: Sendable {
         configuration.keyPrefix =
             celery.configuration.stateNamespace().prefix + celery.configuration.stateName(configuration.keyPrefix)
         configuration.cacheCipher = celery.configuration.encryption.keys
+        configuration.isDiscovered = celery.configuration.consul.discover.inference != nil
         service = InferenceService(
             configuration,
             redis: celery.configuration.resultBackend.url,
             logger: celery.logger,
             onDenial: celery.onDenial,
+            onProblem: { [troubles = celery.troubles] effect, error in
+                // A wrong key should stop a rollout, but an outage affects the old workers too.
+                let isDenial = if case InferenceError.denied = error { true } else { false }
+                troubles.note(effect, error, isBypassed: true, isWarning: !isDenial)
+            },
             onCount: Self.counting(in: metrics)
         )
         progressInterval = settings.progressInterval
@@ -53,8 +59,17 @@ struct InferenceTasks: Sendable {
     }
 
     func register(in celery: Celery) {
-        celery.register(GenerateTask.self) { task, context in try await task.complete(self, context) }
-        celery.register(ChatTask.self) { task, context in try await task.run(self, context) }
+        celery.register(
+            GenerateTask.self,
+            calling: { task, message in await task.service(self, message) },
+            run: { task, context in try await task.complete(self, context) }
+        )
+        celery.register(
+            ChatTask.self,
+            calling: { task, message in await task.service(self, message) },
+            run: { task, context in try await task.run(self, context) }
+        )
+        // It starts without a turn, because only tasks that wait together can share a batch.
         celery.register(EmbedTask.self) { task, context in try await task.run(self, context) }
     }
 }
@@ -64,7 +79,7 @@ extension InferenceError: PythonException {
     package var exceptionRecord: ExceptionRecord {
         switch self {
         case .unknownModel, .invalid, .promptTooLarge, .refused: .valueError(description)
-        case .unavailable:
+        case .unavailable, .denied:
             ExceptionRecord(module: "chard", type: "InferenceUnavailable", message: [.string(description)])
         case .noInstances:
             ExceptionRecord(module: "chard", type: "InferenceNotConfigured", message: [.string(description)])

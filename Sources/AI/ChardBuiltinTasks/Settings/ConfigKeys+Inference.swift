@@ -34,7 +34,7 @@ extension ConfigKeys {
         )
         static let healthInterval = ConfigKey(
             "health_interval",
-            "Time between health checks of an instance, 50ms to 1h. Default: 5s."
+            "Time between health checks of an instance that is up, 50ms to 1h. Default: 5s."
         )
         static let progressInterval = ConfigKey(
             "progress_interval",
@@ -62,7 +62,12 @@ extension ConfigKeys {
         )
         static let api = ConfigKey("api", "The instance's API: ollama or openai. Default: ollama.")
         static let key = ConfigKey("api_key", "The API key, sent as `Authorization: Bearer …`.")
-        static let all = [url, api, key, TLS.block]
+        static let maxCalls = ConfigKey(
+            "max_calls",
+            "Maximum number of calls in flight from all workers, 1 to 10000 or none. Each model counts separately. "
+                + "Default: 2 for ollama, none for openai."
+        )
+        static let all = [url, api, key, maxCalls, TLS.block]
     }
 
     enum InferenceBreaker {
@@ -77,7 +82,7 @@ extension ConfigKeys {
         )
         static let openFor = ConfigKey(
             "open_for",
-            "How long the circuit breaker stays open before it allows a trial call, 50ms to 1d. Default: 30s."
+            "How long the circuit breaker stays open before calls are tried again, 50ms to 1d. Default: 30s."
         )
         static let all = [window, errorRate, minimumCalls, openFor]
     }

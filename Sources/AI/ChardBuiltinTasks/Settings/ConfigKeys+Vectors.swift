@@ -20,7 +20,10 @@ extension ConfigKeys {
             "spread",
             "Name patterns of the collections whose points are distributed across all stores, for example `docs-*`."
         )
-        static let timeout = ConfigKey("timeout", "Timeout for a request to a store, 10ms to 10m. Default: 10s.")
+        static let timeout = ConfigKey(
+            "timeout",
+            "Timeout for a request to a store, except for a task's writes, 10ms to 10m. Default: 10s."
+        )
         static let stateLifetime = ConfigKey(
             "state_lifetime",
             "How long workers cache the layout, 10ms to 1m. It must be the same for all workers. Default: 2s."
@@ -43,6 +46,11 @@ extension ConfigKeys {
             "Whether the store is being removed. It then gets no new data, and a rebalance empties it. Default: "
                 + "false."
         )
-        static let all = [url, apiKey, leaving, TLS.block]
+        static let maxCalls = ConfigKey(
+            "max_calls",
+            "Maximum number of calls in flight from all workers, 1 to 10000 or none. Default: 4 for Chroma, 32 for "
+                + "Qdrant."
+        )
+        static let all = [url, apiKey, leaving, maxCalls, TLS.block]
     }
 }

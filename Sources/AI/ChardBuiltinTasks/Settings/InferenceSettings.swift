@@ -64,12 +64,14 @@ package struct InferenceSettings: SettingsSection {
             if !reader.has(keys.url) { reader.problem("is missing", keys.url) }
             return nil
         }
+        let maxCalls = reader.optionalInteger(keys.maxCalls, in: 1...10_000)
         return address(url, reader, keys.url).map {
-            let instance = ModelInstance(
+            var instance = ModelInstance(
                 address: $0,
                 api: reader.choice(keys.api, of: ModelInstance.API.self) ?? .ollama,
                 key: reader.text(keys.key)?.text
             )
+            if let maxCalls { instance.maxCalls = maxCalls.value }
             return connected(instance, url, keys.url, reader, block)
         }
     }

@@ -15,6 +15,8 @@ package struct VectorSettings: SettingsSection {
         package var apiKey: String?
         /// It keeps nothing new, and a rebalance empties it.
         var isLeaving: Bool
+        /// How many calls it may have in flight, from all workers. Nil for no bound.
+        var maxCalls: Int?
     }
 
     package var stores: [Store] = []
@@ -53,6 +55,7 @@ package struct VectorSettings: SettingsSection {
         let keys = ConfigKeys.VectorStoreKeys.self
         let apiKey = reader.text(keys.apiKey)?.text
         let isLeaving = reader.flag(keys.leaving) ?? false
+        let maxCalls = reader.optionalInteger(keys.maxCalls, in: 1...10_000)
         let block = reader.tlsBlock()
         guard let value = reader.text(keys.url) else {
             reader.problem("is missing; set a URL such as chroma://host:8000 or qdrant://host:6333", keys.url)
@@ -61,7 +64,9 @@ package struct VectorSettings: SettingsSection {
         do {
             var url = try VectorStoreURL(value.text)
             url.client = reader.httpClient(keys.url, isTLS: url.tls, host: url.host, block: block, fix: "add +https to the scheme")
-            return Store(name: name, url: url, apiKey: apiKey, isLeaving: isLeaving)
+            // Chroma writes one request at a time, but searches meanwhile. Qdrant does both in parallel.
+            let bound = if let maxCalls { maxCalls.value } else { Int?(url.engine == .chroma ? 4 : 32) }
+            return Store(name: name, url: url, apiKey: apiKey, isLeaving: isLeaving, maxCalls: bound)
         } catch {
             reader.problem(error.description, keys.url, at: value)
             return nil
@@ -76,7 +81,7 @@ extension WorkerConfiguration {
     package func vectors(
         logger: Logger,
         onDenial: RedisDenialHandler? = nil,
-        wrapping wrap: (any VectorStore) -> any VectorStore = { $0 }
+        wrapping wrap: (any VectorStore, _ maxCalls: Int?) -> any VectorStore = { store, _ in store }
     ) throws -> Vectors {
         let settings = section(VectorSettings.self)
         guard let options = settings.options else {
@@ -91,12 +96,12 @@ extension WorkerConfiguration {
                     key: $0.apiKey,
                     timeout: options.callTimeout
                 )
-                return wrap(EnvironmentVectorStore(store, environment: environment.name))
+                return wrap(EnvironmentVectorStore(store, environment: environment.name), $0.maxCalls)
             },
             options: options,
             coordination: redis.map {
                 RedisVectorCoordination(
-                    client: RedisClient(url: $0, options: .init(onDenial: onDenial)),
+                    client: RedisClient(url: $0, options: .init(onDenial: onDenial, whenFull: .force)),
                     prefix: stateName(settings.keyPrefix),
                     namespace: stateNamespace()
                 )

@@ -12,10 +12,17 @@ struct OutageDelays {
     /// Returns the next task's delay. It grows from 2 s to 30 s as the outage goes on, and is longer for a large
     /// backlog.
     ///
-    /// - Parameter random: The jitter, from 0 to 1.
-    mutating func next(outage: Duration, now: ContinuousClock.Instant, random: Double) -> Duration {
+    /// - Parameters:
+    ///   - minimum: The time for which the server has asked clients to wait.
+    ///   - random: The jitter, from 0 to 1.
+    mutating func next(
+        outage: Duration,
+        atLeast minimum: Duration? = nil,
+        now: ContinuousClock.Instant,
+        random: Double
+    ) -> Duration {
         let ceiling = min(max(outage / 4, .seconds(4)), .seconds(30))
-        let backoff = ceiling * (0.5 + random / 2)
+        let backoff = max(ceiling / 2, minimum ?? .zero) + ceiling * (random / 2)
 
         let busyTime = busyUntil.map { now.duration(to: $0) } ?? .zero
         let backlog = max(busyTime, .zero) + Self.spacing

@@ -7,7 +7,7 @@ import Synchronization
 
 /// The servers behind the tasks of this process; each is connected when a task first needs it.
 final class Stores: TaskStores {
-    let availability: StoreAvailability
+    let availability: ServerAvailability
     let state: StateStore?
     let inference: InferenceTasks
     private let layout: TenantLayout?
@@ -20,11 +20,11 @@ final class Stores: TaskStores {
         let configuration = celery.configuration
         logger = celery.logger
         layout = configuration.section(ShardSettings.self).layout
-        availability = StoreAvailability(layout, troubles: celery.troubles)
-        // Throws only when no store is named.
-        shards = try? configuration.vectors(logger: celery.logger, onDenial: celery.onDenial, wrapping: availability.watching)
         state = celery.stateStore
         inference = InferenceTasks(celery, metrics: state?.metrics)
+        availability = ServerAvailability(layout, models: inference.service, troubles: celery.troubles)
+        // Throws only when no store is named.
+        shards = try? configuration.vectors(logger: celery.logger, onDenial: celery.onDenial, wrapping: availability.watching)
     }
 
     /// Tenants' rows, over the connections of the queue that the task came from.
@@ -54,11 +54,11 @@ final class Stores: TaskStores {
     /// The vectors of texts.
     ///
     /// - Parameter model: nil: `inference.embedding_model` of the settings.
-    func embed(_ texts: [String], model: String?, owner: String) async throws -> [[Float]] {
+    func embed(_ texts: [String], model: String?, isBulk: Bool, owner: String) async throws -> [[Float]] {
         guard let model = model ?? inference.embeddingModel else {
             throw ExceptionRecord.valueError("pass a model, or set inference.embedding_model in queues.yaml")
         }
-        return try await inference.service.embed(model: model, texts: texts, owner: owner)
+        return try await inference.service.embeddings(of: texts, model: model, isBulk: isBulk, owner: owner).vectors
     }
 
     func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion {

@@ -61,25 +61,29 @@ struct IndexTask: CeleryTask {
         let agent = try AgentArgument.id(agentID) ?? AgentArgument.none
         let write = writeID(task: context.originalID)
         let documents = try documents.enumerated().map { try DocumentArgument($1, at: $0, write: write) }
-        return try await context.attempt {
-            let rows = try stores.rows(for: context.queue)
-            let new = documents.map { NewTenantRow(agentID: agent, data: $0.row(in: collection)) }
-            // Before anything is written: the documents of a failed task must not be found.
-            try await rows.prepare(new, tenant: tenantID)
-            let vectors = try await stores.embed(documents.map(\.text), model: model, owner: context.cacheOwner)
-            let points = zip(documents, vectors).map { document, vector in
-                VectorPoint(id: document.id, vector: vector, document: document.text, metadata: document.metadata)
-            }
-            // Vectors first: writing them again does no harm, and a row says that its document can be found.
-            try await stores.vectors().upsert(points, into: name)
-            let count = try await rows.insert(new, tenant: tenantID, record: context.insertRecord(of: new))
-            return Summary(
-                tenantID: tenantID,
-                collection: collection,
-                indexed: points.count,
-                rows: count,
-                dimension: vectors.first?.count ?? 0
-            )
+        let rows = try stores.rows(for: context.queue)
+        let new = documents.map { NewTenantRow(agentID: agent, data: $0.row(in: collection)) }
+
+        // Each step is its own attempt, so that waiting for one server repeats no call to another.
+        // Before anything is written: the documents of a failed task must not be found.
+        try await context.attempt { try await rows.prepare(new, tenant: tenantID) }
+        let vectors = try await context.attempt {
+            try await stores.embed(documents.map(\.text), model: model, isBulk: true, owner: context.cacheOwner)
         }
+        let points = zip(documents, vectors).map { document, vector in
+            VectorPoint(id: document.id, vector: vector, document: document.text, metadata: document.metadata)
+        }
+        // Vectors first: writing them again does no harm, and a row says that its document can be found.
+        try await context.attempt { try await stores.vectors().upsert(points, into: name) }
+        let count = try await context.attempt {
+            try await rows.insert(new, tenant: tenantID, record: context.insertRecord(of: new))
+        }
+        return Summary(
+            tenantID: tenantID,
+            collection: collection,
+            indexed: points.count,
+            rows: count,
+            dimension: vectors.first?.count ?? 0
+        )
     }
 }

@@ -37,7 +37,7 @@ struct SearchTask: CeleryTask {
         let matches = try await context.attempt {
             let nearest =
                 if let vector { vector.map(Float.init) } else {
-                    try await stores.embed([text ?? ""], model: model, owner: context.cacheOwner).first ?? []
+                    try await stores.embed([text ?? ""], model: model, isBulk: false, owner: context.cacheOwner)[0]
                 }
             return try await stores.vectors().search(nearest, in: name, limit: limit ?? 10, where: filter)
         }

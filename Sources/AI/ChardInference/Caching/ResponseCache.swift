@@ -33,6 +33,14 @@ final class ResponseCache: Sendable {
         return local.withLock { $0.value(for: key, now: .now) }
     }
 
+    /// Whether this process or Redis has a key.
+    func contains(_ key: String) async -> Bool {
+        if local(key) != nil { return true }
+        guard settings.isOn, let redis else { return false }
+        let replies = try? await redis.pipeline([RedisCommand("EXISTS", key: prefix + key)], timeout: Self.timeout)
+        return replies?.first?.integer == 1
+    }
+
     /// What Redis has, for each key or nil. It is kept here from now on.
     ///
     /// - Parameter formerKeys: For each key, the one that an earlier release has used instead, if any.
@@ -54,12 +62,14 @@ final class ResponseCache: Sendable {
     }
 
     /// Keeps answers in both levels; returns when Redis has them, or is found to be away.
-    func store(_ values: [(key: String, value: [UInt8])]) async {
+    ///
+    /// - Parameter isShared: False keeps them only in this process.
+    func store(_ values: [(key: String, value: [UInt8])], isShared: Bool = true) async {
         guard settings.isOn else { return }
         let values = values.filter { $0.value.count <= settings.maxEntry }
         for (key, value) in values { keep(value, key) }
-        guard let redis, !values.isEmpty else { return }
-        let lifetime = Int(max(1, settings.redisTTL.milliseconds))
+        guard isShared, let redis, !values.isEmpty else { return }
+        let lifetime = Int(max(1, settings.redisTTL.nanoseconds / 1_000_000))
         let commands = values.map { RedisCommand("SET", key: prefix + $0.key, cipher?.encrypt($0.value) ?? $0.value, "PX", lifetime) }
         do {
             _ = try await redis.pipeline(commands, timeout: Self.timeout)

@@ -1,7 +1,7 @@
 import ChardAIClients
 
 /// Calls to one instance of a model server. A call may take minutes to start responding, so it is cancelled if the
-/// instance fails its health checks.
+/// instance fails its health checks. While the instance is unavailable, calls throw a `ServerOutage`.
 extension PoolMember: ModelServer {
     /// The statuses of failures that a request may have caused. A stream that fails after it has begun has 200.
     private static let ambiguousStatuses = [500, 200]
@@ -14,22 +14,23 @@ extension PoolMember: ModelServer {
         _ request: ModelRequest,
         onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        try await whileHealthy { call in
-            try await self.whenReady(for: request.model) { name in
-                var renamedRequest = request
-                renamedRequest.model = name
-                return try await self.completeAndDiagnose(renamedRequest) { piece in
-                    // From now on the stream shows whether the instance is alive, unless it may pause for a tool call.
-                    if request.tools.isEmpty { self.forget(call) }
-                    onPiece(piece)
-                }
+        try await call(request.model) { name in
+            var renamedRequest = request
+            renamedRequest.model = name
+            return try await self.completeAndDiagnose(renamedRequest) { piece in
+                self.health.responded()
+                onPiece(piece)
             }
         }
     }
 
     func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
-        try await whileHealthy { _ in
-            try await self.whenReady(for: model) { try await self.server.embed(texts, model: $0) }
+        try await call(model) { name in
+            let embeddings = try await self.server.embed(texts, model: name)
+            guard embeddings.vectors.allSatisfy({ !$0.isEmpty && $0.allSatisfy(\.isFinite) }) else {
+                throw ModelServerError.garbage("a vector is empty or contains non-finite numbers")
+            }
+            return embeddings
         }
     }
 
@@ -55,23 +56,31 @@ extension PoolMember: ModelServer {
         }
     }
 
-    /// Runs a call, and cancels it if the instance fails its health checks before `work` has released it with `forget`.
-    private func whileHealthy<Response: Sendable>(
-        _ work: @escaping @Sendable (_ call: Int) async throws -> Response
+    /// Runs a call behind the circuit breaker.
+    ///
+    /// - Parameter body: Gets the model's name as the instance spells it.
+    private func call<Response: Sendable>(
+        _ model: String,
+        _ body: @escaping @Sendable (String) async throws -> Response
     ) async throws -> Response {
-        let call = nextCall()
-        let task = Task { try await work(call) }
-        remember(call) { task.cancel() }
-        defer { forget(call) }
+        // llama.cpp responds with its only model whatever name a request has, so the list must be known first.
+        if list.checked == nil { await check() }
+        try Task.checkCancellation()
+        guard list.has(model) != false else { throw ModelServerError.unknownModel("\(model) is not in its list") }
 
+        let name = list.spelling(of: model)
         do {
-            return try await withTaskCancellationHandler {
-                try await task.value
-            } onCancel: {
-                task.cancel()
+            let response = try await health.call(scope: ModelName.key(model), symptom: Self.symptom) {
+                try await body(name)
             }
-        } catch is CancellationError where !Task.isCancelled {
-            throw ModelServerError.unreachable("it no longer responds to health checks")
+            record(failure: nil, for: model)
+            return response
+        } catch let error as ModelServerError {
+            if case .unknownModel = error { list.noteMissing(model) }
+            if error.symptom != .harmless { record(failure: error, for: model) }
+            throw error
         }
     }
+
+    private static func symptom(of error: any Error) -> Symptom { (error as? ModelServerError)?.symptom ?? .harmless }
 }

@@ -2,127 +2,73 @@ import ChardAIClients
 import ChardIO
 import Synchronization
 
-/// One instance: its client, its breaker, and what its last check found.
+/// One instance: its client, its models and its circuit breaker.
 final class PoolMember: Sendable {
-    struct Findings: Sendable {
-        /// nil: not checked yet.
-        var isHealthy: Bool?
-        /// When the last check ended.
-        var checked: MonotonicTime?
-        /// The names that it lists, by `ModelName.key`; nil: not known yet.
-        var models: [String: [String]]?
-        /// By `ModelName.key`: what it said since the last check that it has not.
-        var lacking: Set<String> = []
-        /// Why the last check failed.
-        var problem: String?
-        /// Checks in a row to which it said nothing in time.
-        var silences = 0
-        /// Whether it has last reported that it is loading its model.
-        var isLoading = false
+    /// Why an instance is unavailable.
+    struct Problem: Error, CustomStringConvertible {
+        let address: String
+        let reason: String
 
-        var names: [String] { (models ?? [:]).values.joined().map(ModelName.short) }
+        var description: String { "\(address): \(reason)" }
     }
-
-    /// Calls whose answers have not begun, and what ends them.
-    private struct Waiting {
-        var last = 0
-        var cancellations: [Int: @Sendable () -> Void] = [:]
-    }
-
-    /// A busy machine may miss one.
-    private static let mostSilences = 2
 
     let number: Int
     let server: any ModelServer
-    let breaker: SharedBreaker
-    /// How long a call waits while the instance loads its model.
-    let loadTimeout: Duration
-    private let state = Mutex(Findings())
-    private let waiting = Mutex(Waiting())
-    private let checks = SingleFlight<Void, Never>()
+    /// How many calls it may have in flight, from all workers. Nil for no bound.
+    let maxCalls: Int?
+    let list: ModelList
+    let health: ServerHealth
+    private let breaker: BreakerSettings
+    /// By `ModelName.key`.
+    private let failureRates = Mutex<[String: FailureRate]>([:])
 
-    init(number: Int, server: any ModelServer, breaker: SharedBreaker, loadTimeout: Duration = .zero) {
-        self.loadTimeout = loadTimeout
+    /// - Parameter report: Called repeatedly during an outage.
+    init(
+        number: Int,
+        server: any ModelServer,
+        maxCalls: Int? = nil,
+        _ configuration: InferenceConfiguration,
+        report: @escaping @Sendable (ServerOutage) -> Void
+    ) {
+        var rules = ServerRules()
+        rules.silenceUntilProbe = configuration.healthInterval
+        // A busy machine may miss one check, and cancelling a generation discards much work.
+        rules.silenceUntilDown = configuration.healthInterval + configuration.limits.silence * 2
+        rules.trustsProbes = true
+        rules.suspectsCalls = true
+
+        let list = ModelList(of: server)
         self.number = number
         self.server = server
-        self.breaker = breaker
+        self.maxCalls = maxCalls
+        self.list = list
+        breaker = configuration.breaker
+        health = ServerHealth(
+            name: "model server \(server.address)",
+            rules: rules,
+            probe: { _ in await list.refresh() },
+            error: { Problem(address: server.address, reason: $0) },
+            report: report
+        )
     }
 
-    var findings: Findings { state.withLock { $0 } }
+    /// Returns why the instance cannot serve the model for now, or nil if it can be asked.
+    func outage(for model: String) -> ServerOutage? { health.knownOutage(scope: ModelName.key(model)) }
 
-    /// Whether it has the model; nil: not known.
-    func has(_ model: String) -> Bool? {
-        let name = ModelName.key(model)
-        return state.withLock { $0.lacking.contains(name) ? false : $0.models?.keys.contains(name) }
-    }
-
-    /// It said that it does not have the model after all.
-    func lacks(_ model: String) {
-        state.withLock { _ = $0.lacking.insert(ModelName.key(model)) }
-    }
-
-    func noteLoading() { state.withLock { $0.isLoading = true } }
-
-    /// Asks it for its models.
-    ///
-    /// - Parameter age: A check that ended within this time counts.
+    /// Asks the instance for its models, unless a check has ended within this time.
     func check(ifOlderThan age: Duration = .zero) async {
-        if let checked = findings.checked, age > .zero, checked.advanced(by: age) > .now { return }
-        _ = try? await checks.value(for: "") { _ in await self.runCheck() }
+        if let checked = list.checked, checked.advanced(by: age) > .now { return }
+        await health.probeAndWait()
     }
 
-    /// Starts a health check, which tells an outage from a server that is up but fails calls. The periodic checks can
-    /// miss a short outage.
-    func callFailed() {
-        if findings.isHealthy != false { Task { await self.check() } }
-    }
-
-    private func runCheck() async {
-        do {
-            let models = Dictionary(grouping: try await server.models(), by: ModelName.key)
-            let wasDown = state.withLock { findings in
-                defer { findings = Findings(isHealthy: true, checked: .now, models: models) }
-                return findings.isHealthy == false
-            }
-            if wasDown { await breaker.allowProbe() }
-        } catch is CancellationError {
-            return
-        } catch {
-            var isSilent = false
-            if case ModelServerError.timedOut = error { isSilent = true }
-            let silences = state.withLock {
-                $0.isHealthy = false
-                $0.checked = .now
-                $0.problem = "\(error)"
-                $0.isLoading = error as? ModelServerError == .loading
-                $0.silences = isSilent ? $0.silences + 1 : 0
-                return $0.silences
-            }
-            if silences >= Self.mostSilences { endWaiting() }
+    /// Counts a call that the instance has served or failed, and pauses the model's calls if too many fail.
+    func record(failure: ModelServerError?, for model: String) {
+        let key = ModelName.key(model)
+        let mustPause = failureRates.withLock { rates in
+            rates[key, default: FailureRate()].record(isFailure: failure != nil, now: .now, breaker)
         }
-    }
-
-    // MARK: Calls
-
-    func nextCall() -> Int {
-        waiting.withLock { waiting in
-            waiting.last += 1
-            return waiting.last
-        }
-    }
-
-    /// Lets the call be ended when the instance falls silent.
-    func remember(_ call: Int, cancel: @escaping @Sendable () -> Void) {
-        waiting.withLock { $0.cancellations[call] = cancel }
-    }
-
-    func forget(_ call: Int) { waiting.withLock { _ = $0.cancellations.removeValue(forKey: call) } }
-
-    private func endWaiting() {
-        let cancellations = waiting.withLock { waiting in
-            defer { waiting.cancellations = [:] }
-            return waiting.cancellations.values
-        }
-        for cancel in cancellations { cancel() }
+        guard mustPause, let failure else { return }
+        let reason = "the circuit breaker for \"\(model)\" is open after too many errors, such as: \(failure)"
+        health.pause(key, reason: reason, for: breaker.openFor)
     }
 }

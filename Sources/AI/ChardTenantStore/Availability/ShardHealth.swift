@@ -1,3 +1,4 @@
+import ChardAIClients
 import ChardPostgres
 import Logging
 import Synchronization
@@ -30,7 +31,7 @@ package final class ShardHealth: Sendable {
     /// Runs a call that is safe to repeat, or throws a ``ServerOutage`` if the server is down.
     func call<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
         do {
-            return try await server.call(isFailure: isFailure, body)
+            return try await server.call(symptom: symptom, body)
         } catch let error as PostgresError where error.sqlState == SQLState.readOnlyTransaction {
             // The server is read-only, so only this write must wait.
             let cause = TenantError.unavailable(server: name, reason: "it is read-only")
@@ -43,9 +44,8 @@ package final class ShardHealth: Sendable {
         await probe.close()
     }
 
-    /// Whether an error may mean that the server is down.
-    private func isFailure(_ error: any Error) -> Bool {
-        if case .away = TenantRefusal(error, server: name) { true } else { false }
+    private func symptom(of error: any Error) -> Symptom {
+        if case .away = TenantRefusal(error, server: name) { .suspect } else { .harmless }
     }
 
     /// Checks the server with a trivial query. It has its own connection, because busy tasks may hold all others.

@@ -1,3 +1,4 @@
+import ChardAIClients
 import ChardPostgres
 import ChardSharding
 import Logging

@@ -1,3 +1,4 @@
+import ChardAIClients
 import ChardPostgres
 import Foundation
 import Logging

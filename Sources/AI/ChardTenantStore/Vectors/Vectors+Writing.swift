@@ -54,19 +54,38 @@ extension Vectors {
         }
     }
 
-    /// Runs `body` with where things are; while any of the ids (nil: the collection itself) is on its way to another
-    /// store, under a hold that keeps the mover off.
+    /// Runs `body` with where things are.
+    ///
+    /// A rebalance waits for a write only for a limited time. A slower one may have reached a store that the mover had
+    /// already passed, so it is repeated.
+    ///
+    /// - Parameter ids: The points that are written, or nil for the collection itself.
     private func write<Value: Sendable>(
         to collection: String,
         ids: [String]?,
         _ body: (VectorView) async throws -> Value
     ) async throws -> Value {
-        func isMoving(_ view: VectorView) -> Bool {
-            ids.map { view.moves($0, of: collection) } ?? view.moves(collection)
+        while true {
+            let view = try await self.view()
+            let isMoving = ids.map { view.moves($0, of: collection) } ?? view.moves(collection)
+            let start = MonotonicTime.now
+            if let coordination, isMoving {
+                let (value, isWithinLease) = try await holding(collection, coordination, body)
+                if isWithinLease { return value }
+            } else {
+                let value = try await body(view)
+                if MonotonicTime.now < start.advanced(by: options.callTimeout) { return value }
+                if try await self.view() == view { return value }
+            }
         }
+    }
 
-        let view = try await self.view()
-        guard let coordination, isMoving(view) else { return try await body(view) }
+    /// Runs `body` under a hold that keeps the mover off.
+    private func holding<Value: Sendable>(
+        _ collection: String,
+        _ coordination: any VectorCoordination,
+        _ body: (VectorView) async throws -> Value
+    ) async throws -> (value: Value, isWithinLease: Bool) {
         let token = UUID().uuidString
         let deadline = MonotonicTime.now.advanced(by: options.moveWait)
         var backoff = Backoff(from: .milliseconds(2), to: .milliseconds(20))
@@ -80,11 +99,13 @@ extension Vectors {
             try await Task.sleep(for: backoff.pause)
             backoff.grow()
         }
+        let leaseEnd = MonotonicTime.now.advanced(by: options.lease)
         do {
             // The wait may have been long enough for the move to end.
             let value = try await body(try await self.view())
+            let isWithinLease = MonotonicTime.now < leaseEnd
             await coordination.endWrite(collection, token: token)
-            return value
+            return (value, isWithinLease)
         } catch {
             await coordination.endWrite(collection, token: token)
             throw error

@@ -66,7 +66,8 @@ final class FindingsKeeper: Sendable {
 
 /// Where the sources disagree now, the gravest first; of the last seconds.
 func findings(_ monitor: Monitor) async -> [Finding] {
-    let causes = monitor.dependencies.all.compactMap(\.finding) + monitor.pauseFindings + monitor.work.findings
+    let holds = monitor.pauseFindings + monitor.bottleneckFindings
+    let causes = monitor.dependencies.all.compactMap(\.finding) + holds + monitor.work.findings
     let others =
         monitor.history.findings(monitor.settings, isRedis: monitor.broker.redis != nil)
         + (await monitor.broker.findings.findings(monitor))

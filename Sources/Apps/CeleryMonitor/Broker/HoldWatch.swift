@@ -100,12 +100,13 @@ final class HoldWatch: Sendable {
         }
 
         var areOccupied: Set<String> = []
-        let counts = try await HeldCounts(pauses: pauses, lines: lines) { name in
+        var counts = try await HeldCounts(pauses: pauses, lines: lines) { name in
             let count = try await depth(of: name)
             if count > 0 { areOccupied.insert(name) }
             return count
         }
         occupied.withLock { $0 = areOccupied }
+        counts.bottlenecks = try await flow?.bottlenecks() ?? [:]
         return counts
     }
 }

@@ -40,7 +40,7 @@ final class PausedQueues: Sendable {
     init(_ celery: Celery) {
         let configuration = celery.configuration
         flow = try? FlowControl(celery)
-        client = celery.store.map { RedisClient(url: $0.client.url) }
+        client = celery.store.map { RedisClient(url: $0.client.url, options: .init(whenFull: .force)) }
         key = configuration.store.keyPrefix + "chard:monitor:paused"
     }
 

@@ -16,6 +16,13 @@ extension Exposition {
         )
         text.family("chard_pauses", .gauge, "Active pauses")
         if isKnown { text.sample([], Double(held.pauses.count)) }
+
+        text.family("chard_queue_bottleneck", .gauge, "1 while tasks of a queue wait for a server")
+        for (bottleneck, queues) in isKnown ? held.queuesByBottleneck : [] {
+            for queue in queues {
+                text.sample([("queue", queue), ("server", bottleneck.server), ("cause", bottleneck.cause.rawValue)], 1)
+            }
+        }
     }
 
     /// - Parameter held: The counts, or nil if they are unknown.
@@ -44,6 +51,7 @@ extension Exposition {
             text.sample([("queue", queue), ("reason", "paused")], Double(held[queue].paused))
             text.sample([("queue", queue), ("reason", "slot")], Double(held[queue].waitingForSlot))
             text.sample([("queue", queue), ("reason", "rate")], Double(held[queue].waitingForRate))
+            text.sample([("queue", queue), ("reason", "server")], Double(held[queue].waitingForServer))
             text.sample([("queue", queue), ("reason", "released")], Double(released))
         }
     }

@@ -136,7 +136,8 @@ struct DeadLetterPage: Page {
     /// The texts of arguments that senders put into headers are shown decoded, and redacted, elsewhere.
     private func header(_ name: String, _ value: CeleryValue, _ redaction: Redaction) -> Pair {
         if ["argsrepr", "kwargsrepr"].contains(name) { return Pair(pairName: name, pairValue: "see Arguments") }
-        if [ParkedMessage.lineHeader, Claim.header].contains(name), let key = value.stringValue {
+        let headersWithKeys = [ParkedMessage.lineHeader, ParkedMessage.overflowHeader, Claim.header]
+        if headersWithKeys.contains(name), let key = value.stringValue {
             return Pair(pairName: name, pairValue: PythonRepr.repr(.string(redaction.key(key)), maxLength: 2000))
         }
         return Pair(

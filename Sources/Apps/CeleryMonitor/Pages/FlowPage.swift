@@ -22,6 +22,14 @@ struct FlowPage: Page {
         var ignoredText: String?
     }
 
+    /// A server that tasks wait for.
+    struct ServerRow: Sendable {
+        var serverName: String
+        var cause: String
+        var queueNames: String
+        var remedy: String
+    }
+
     /// A rule that was set at runtime.
     struct RuleRow: Sendable {
         var taskName: String
@@ -51,6 +59,7 @@ struct FlowPage: Page {
 
     struct Model: Sendable {
         var pauses: [PauseRow]
+        var servers: [ServerRow] = []
         var rules: [RuleRow]
         var declared: [DeclaredRow]
         var lines: [LineRow]
@@ -90,6 +99,7 @@ struct FlowPage: Page {
         let truncationNote = "Showing the \(Self.maxLines) longest of \(Format.count(held.lines.count))."
         return Model(
             pauses: held.pauses.map { PauseRow($0.pause, count: $0.count, monitor) },
+            servers: ServerRow.rows(of: held),
             rules: rules.map { RuleRow(taskName: $0.task, definition: $0.definition) },
             declared: (tasks ?? []).compactMap { DeclaredRow($0) },
             lines: held.lines.prefix(Self.maxLines).map { LineRow($0) },
@@ -108,8 +118,9 @@ extension FlowPage.LineRow {
             case "due": "(due)"
             default: line.key
             }
+        let reason = line.reason == .server ? line.reasonText : line.reason.rawValue
         self.init(
-            lineKey: "\(line.queue) \(line.task) \(line.key)" + (line.reason == .slot ? "" : " \(line.reason)"),
+            lineKey: "\(line.queue) \(line.task) \(line.key)" + (line.reason == .slot ? "" : " \(reason)"),
             taskName: line.task,
             tasksPath: line.task.isEmpty ? nil : TaskNamePage.link(line.task),
             key: key,
@@ -119,6 +130,21 @@ extension FlowPage.LineRow {
             running: line.reason == .slot ? Format.count(line.running) : "–",
             waiting: Format.count(line.count)
         )
+    }
+}
+
+extension FlowPage.ServerRow {
+    /// - Parameter queue: If given, only the servers that its tasks wait for are listed.
+    static func rows(of held: HeldCounts, queue: String? = nil) -> [Self] {
+        let shown = held.queuesByBottleneck.filter { queue.map($0.queues.contains) ?? true }
+        return shown.map { bottleneck, queues in
+            Self(
+                serverName: bottleneck.server,
+                cause: bottleneck.cause.rawValue,
+                queueNames: queues.joined(separator: ", "),
+                remedy: bottleneck.remedySentence
+            )
+        }
     }
 }
 

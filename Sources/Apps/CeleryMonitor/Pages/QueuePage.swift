@@ -21,6 +21,7 @@ struct QueuePage: Page {
         var flowText: String
         /// Pauses of some of its tasks.
         var pauses: [FlowPage.PauseRow]
+        var servers: [FlowPage.ServerRow] = []
         var ranges: [TimeRange.Choice]
         var charts: [ChartModel]
         var changes: Changes?
@@ -82,6 +83,7 @@ struct QueuePage: Page {
             pauses: states.held.pauses.filter { !$0.pause.isOfWholeQueue && $0.queues[name] ?? 0 > 0 }.map {
                 FlowPage.PauseRow($0.pause, count: $0.queues[name] ?? 0, monitor)
             },
+            servers: FlowPage.ServerRow.rows(of: states.held, queue: name),
             ranges: range.choices(),
             charts: await charts(monitor),
             changes: try await Changes(monitor, range, of: name),

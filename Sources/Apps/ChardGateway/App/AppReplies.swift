@@ -64,7 +64,8 @@ final class AppReplies: Sendable {
         _ = try await results.client.evaluate(
             GatewayScripts.storeAppState,
             keys: [results.commands.key(of: state.taskID)],
-            arguments: [results.commands.protect(Array(state.json.utf8)), results.commands.expiry ?? 0]
+            arguments: [results.commands.protect(Array(state.json.utf8)), results.commands.expiry ?? 0],
+            whenFull: .useReserve
         )
     }
 }

@@ -45,14 +45,15 @@ final class Limits: GatewayPart {
     /// Counts an authenticated request that sends no task against the rate, and throws if it exceeds the rate.
     func admitRequest(by client: GatewayClient) async throws {
         guard client.limits.rate != nil else { return }
-        try await count(with: GatewayScripts.countRequest, limits: client.limits.argument, for: client)
+        let limits = client.limits.argument
+        try await count(with: GatewayScripts.countRequest, limits: limits, for: client, whenFull: .force)
     }
 
     /// Counts a durable process against the quota. Its request has been counted against the rate already.
     func countStart(by client: GatewayClient) async throws {
         guard let quota = client.limits.quota else { return }
         let limits = ClientLimits.scriptArgument(quota: quota)
-        try await count(with: GatewayScripts.countProcess, limits: limits, for: client)
+        try await count(with: GatewayScripts.countProcess, limits: limits, for: client, whenFull: .reject)
     }
 
     /// Undoes `countStart(by:)` for a process that was not started. A failure only costs the client one unit of quota.
@@ -62,11 +63,17 @@ final class Limits: GatewayPart {
     }
 
     /// Runs a script that counts usage, and throws if it replies with the exceeded limit and the time until a retry.
-    private func count(with script: RedisScript, limits: String, for client: GatewayClient) async throws {
+    private func count(
+        with script: RedisScript,
+        limits: String,
+        for client: GatewayClient,
+        whenFull: FullServer.Policy
+    ) async throws {
         let reply = try await context.redis.evaluate(
             script,
             keys: [context.prefix(of: client.name)],
-            arguments: [limits]
+            arguments: [limits],
+            whenFull: whenFull
         )
         guard let denial = reply.array, let reason = denial.first?.text else { return }
         let retryAfter = Duration.milliseconds(denial.last?.integer ?? 1000)

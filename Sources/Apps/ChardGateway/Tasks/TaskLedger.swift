@@ -199,7 +199,8 @@ final class TaskLedger: Sendable {
         let reply = try await context.redis.evaluate(
             GatewayScripts.settleTasks,
             keys: [prefix + "tasks"],
-            arguments: arguments
+            arguments: arguments,
+            whenFull: .force
         )
 
         var views = views

@@ -39,7 +39,13 @@ package struct DelayQueue: Sendable, Hashable {
         return min(levels.upperBound, Int64.bitWidth - 1 - seconds.leadingZeroBitCount)
     }
 
-    /// The same with fractions of a second, down to 2⁻⁵, which also stands for what is shorter.
+    /// The level that returns a message half a second or more before its delay ends. A message that came back at the
+    /// last moment would be late, and tasks with later ETAs would pass it.
+    package static func level(endingBefore delay: Duration) -> Int? {
+        delay < .seconds(1) ? nil : level(of: delay - .milliseconds(500)) ?? -1
+    }
+
+    /// Like `level(of:)` with fractions of a second, down to 2⁻⁵, which also stands for what is shorter.
     ///
     /// A little too long is fine where that saves the hops of what is left: at most a quarter, and a quarter of a second.
     package static func fineLevel(of delay: Duration) -> Int {

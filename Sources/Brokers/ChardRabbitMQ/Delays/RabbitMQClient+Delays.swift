@@ -16,7 +16,7 @@ extension RabbitMQClient {
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(AMQPError) {
         var message = message.withToken
-        guard let level = isFine ? DelayQueue.fineLevel(of: delay) : DelayQueue.level(of: delay) else {
+        guard let level = isFine ? DelayQueue.fineLevel(of: delay) : DelayQueue.level(endingBefore: delay) else {
             return try await publisher.publish(message, timeout: timeout)
         }
 
@@ -35,7 +35,7 @@ extension RabbitMQClient {
             default: throw error
             }
             // The delay queue does not exist yet.
-            try await publisher.perform { (connection, channel) throws(AMQPError) in
+            try await publisher.perform(onAnyConnection: true) { (connection, channel) throws(AMQPError) in
                 try connection.make(delayQueue, channel: channel)
             }
             try await publisher.publish(message, timeout: timeout)
@@ -46,7 +46,7 @@ extension RabbitMQClient {
     private func ensure(_ gate: DelayGate) async throws(AMQPError) -> RabbitMQVersion? {
         let now = MonotonicTime.now
         if let cached = gates.withLock({ $0[gate.target] }), now < cached.until { return cached.version }
-        let version = try await publisher.perform { (connection, channel) throws(AMQPError) in
+        let version = try await publisher.perform(onAnyConnection: true) { (connection, channel) throws(AMQPError) in
             try connection.ensure(gate, channel: channel)
             return RabbitMQVersion(connection.brokerVersion)
         }

@@ -51,6 +51,7 @@ final class RedisClientLoop: ReactorSource {
     }
 
     static let stopped = BrokerError(kind: .invalid, attempt: "talking to the broker", reason: "the client has stopped")
+        .affectingAllMessages
     /// The delay before blocked messages are sent again, and the longest time between turns while requests wait.
     private static let retryDelay = Duration.milliseconds(100)
     /// The slowest link on which a batch can still be sent.

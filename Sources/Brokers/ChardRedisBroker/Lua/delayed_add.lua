@@ -12,6 +12,8 @@ local record_end = ARGV[6]
 local delay_milliseconds = ARGV[7]
 -- How many seconds before the message is due Celery should consider it received.
 local lead_seconds = ARGV[8]
+-- In microseconds since 1970, by the sender's clock. Empty if the message has no ETA to be sorted by.
+local eta = tonumber(ARGV[9])
 
 -- include: broker
 -- include: full_server
@@ -22,9 +24,24 @@ local lead_seconds = ARGV[8]
 local consumers_key = own_prefix .. 'consumers:' .. queue
 local delayed_key = own_prefix .. 'delayed:' .. queue
 
+-- How far the ETA may be from the end of the delay, which counts where the clocks disagree by more. A worker holds a
+-- message that comes early, so that limit is wider.
+local MAX_EARLY_MILLISECONDS = 1000
+local MAX_LATE_MILLISECONDS = 100
+
+-- Prefers the ETA, because each delay has spent a different time on its way here.
+local function due_milliseconds()
+  local delay_end = server_time().milliseconds + delay_milliseconds
+  local difference = eta and eta / 1000 - delay_end
+  if difference and difference >= -MAX_EARLY_MILLISECONDS and difference <= MAX_LATE_MILLISECONDS then
+    return eta / 1000
+  end
+  return delay_end
+end
+
 local function add_delayed()
-  local due_time = server_time().milliseconds + delay_milliseconds
-  call('ZADD', delayed_key, integer_text(due_time), receipt)
+  local due_time = due_milliseconds()
+  call('ZADD', delayed_key, string.format('%.3f', due_time), receipt)
   call('ZADD', unacked_index_key, integer_text(math.max(1, due_time / 1000 - lead_seconds)), receipt)
   call('HSET', unacked_key, receipt, '[' .. message .. record_end)
 

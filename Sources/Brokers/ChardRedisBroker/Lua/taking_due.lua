@@ -9,7 +9,7 @@ local function time_until_due(delayed_key)
   if not due_time then
     return -1
   end
-  return math.max(0, due_time - server_time().milliseconds)
+  return math.max(0, math.ceil(due_time - server_time().milliseconds))
 end
 
 -- Like `take`, but leaves equal shares for the other idle consumers. Also returns the time until the next is due.

@@ -92,7 +92,7 @@ public struct CanvasResult: Sendable {
     /// `GroupResult.save`.
     public func save() async throws {
         guard let results else { throw CeleryError.noResultBackend(id) }
-        try await results.prepare(groups: [tuple], chords: [])
+        try await results.prepare(groups: [tuple], chords: [], isForTask: false)
     }
 
     /// Drops the saved ids, not the results. Celery's `GroupResult.delete`.

@@ -65,7 +65,7 @@ extension Celery {
                     throw UnsendableSignature(refusal)
                 }
                 let all = zip(messages, built).flatMap { $0.messages($1, cause: cause) }
-                try await results?.prepare(groups: groups, chords: chords)
+                try await results?.prepare(groups: groups, chords: chords, isForTask: cause == .task)
                 try await publishing(built) {
                     try await publish(all.filter { $0.delay == .zero }.map(\.message))
                     for (message, delay) in all where delay > .zero { try await publish(message, delay: delay) }

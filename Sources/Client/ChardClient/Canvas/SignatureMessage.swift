@@ -8,6 +8,7 @@ struct SignatureMessage {
     var publication: TaskPublication
     /// How long it is to wait in the broker.
     var delay = Duration.zero
+    private var eta: Timestamp?
     /// Set if the Python app is asked for the message instead.
     var appCall: AppCall?
 
@@ -47,16 +48,17 @@ struct SignatureMessage {
         guard exchange.isEmpty, let eta = draft.eta else { return }
         let wait = Duration.microseconds(eta.microsecondsSince1970 - now.microsecondsSince1970)
         if wait > Celery.holdLimit { delay = wait }
+        self.eta = eta
     }
 
     /// The messages to publish, each with its delay.
     ///
     /// - Parameter built: What the app has built for `appCall`.
     func messages(_ built: AppMessages?, cause: BrokerMessage.Cause) -> [(message: BrokerMessage, delay: Duration)] {
-        guard let built else { return [(BrokerMessage(publication, cause: cause), delay)] }
-        return built.messages.enumerated().map { place, message in
+        (built?.messages ?? [BrokerMessage(publication)]).enumerated().map { place, message in
             var message = message
             message.cause = cause
+            message.eta = eta
             return (message, place == 0 && message.exchange.isEmpty ? delay : .zero)
         }
     }

@@ -58,4 +58,5 @@ package enum EncryptedResult {
 
 extension DecryptionError: ErrorWithRemedy {
     package var remedy: String? { isMissingKey ? "add the key to that file, which needs no restart" : nil }
+    package var isPermanent: Bool { !isMissingKey }
 }

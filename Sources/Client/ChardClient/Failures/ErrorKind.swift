@@ -1,6 +1,10 @@
+import CeleryProtocol
+import ChardCompression
 import ChardRedis
 
-/// The class of a server's error, which decides whether the operation is retried and what the health check reports.
+/// The class of an error, which decides whether the operation is retried and what the health check reports.
+///
+/// An error is final only if it is known to depend on the data. Any other may be a server's, and must not fail a task.
 package enum ErrorKind: Sendable, Hashable {
     /// The operation is retried with backoff.
     case transient
@@ -14,12 +18,16 @@ package enum ErrorKind: Sendable, Hashable {
         switch error {
         case let error as BrokerError: self.init(error)
         case let error as RedisError: self.init(error)
+        case let error as RedisServerError: self.init(RedisError.server(error))
         case let error as any ErrorWithRemedy:
             if let remedy = error.remedy {
                 self = .operatorAction(remedy: remedy)
             } else {
-                self = .transient
+                self = error.isPermanent ? .final : .transient
             }
+        case is JSONError, is SerializationError, is AMQPFormatError, is CompressionError, is CeleryCodingError,
+            is MessageError, is CanvasError, is UnsendableSignature, CeleryError.unencodable:
+            self = .final
         default: self = .transient
         }
     }
@@ -37,7 +45,7 @@ package enum ErrorKind: Sendable, Hashable {
             case .notFound where error.isMissingExchange: .final
             case .notFound, .unroutable:
                 .operatorAction(remedy: "run `chard topology apply` to create missing queues and exchanges")
-            default: .final
+            default: error.affectsAllMessages ? .transient : .final
             }
     }
 

@@ -13,6 +13,7 @@ package final class FailureTracker: Sendable {
         var needsOperator: Bool
         /// Whether a fallback does the work meanwhile.
         var isBypassed: Bool
+        var isWarning: Bool
         var firstReport: MonotonicTime
         var lastReport: MonotonicTime
         /// When the failure is logged again.
@@ -61,10 +62,12 @@ package final class FailureTracker: Sendable {
     ///   - operation: The operation that has failed, for the log.
     ///   - error: The error, whose description identifies the failure.
     ///   - isBypassed: Whether a fallback does the work meanwhile.
+    ///   - isWarning: Whether it fails no probe, because neither a restart nor a rollback would help.
     package func note(
         _ operation: @autoclosure () -> String,
         _ error: any Error,
         isBypassed: Bool = false,
+        isWarning: Bool = false,
         at now: MonotonicTime = .now
     ) {
         let text = "\(error)"
@@ -86,6 +89,7 @@ package final class FailureTracker: Sendable {
                 text: text + remedy,
                 needsOperator: kind.needsOperator,
                 isBypassed: isBypassed,
+                isWarning: isWarning,
                 firstReport: now,
                 lastReport: now,
                 nextLogTime: now.advanced(by: Self.firstLogInterval)
@@ -93,6 +97,11 @@ package final class FailureTracker: Sendable {
             return "\(operation()): \(text)\(remedy)" + (isBypassed ? "" : "; trying again until it works")
         }
         if let line { logger.error("\(line)") }
+    }
+
+    /// Logs a failure that is not retried. It concerns one message, so it does not affect the health check.
+    package func noteFinal(_ operation: String, _ error: any Error) {
+        logger.error("\(operation): \(error); skipping this step, because another attempt would fail too")
     }
 
     /// Logs the failures that have ended. Call it every few seconds.
@@ -113,16 +122,23 @@ package final class FailureTracker: Sendable {
     package var verdict: ProcessHealth.Verdict { verdict(at: .now) }
 
     package func verdict(at now: MonotonicTime) -> ProcessHealth.Verdict {
-        let current = state.withLock { failures in
-            failures.values.filter { now.nanoseconds(since: $0.lastReport) <= Self.expiry }
-        }
-        let lasting = current.filter { $0.isLasting(at: now) }
-
         // A failure without a fallback is reported first. Among equals, the oldest one is.
-        let worst = lasting.min { left, right in
+        let worst = lasting(at: now).filter { !$0.isWarning }.min { left, right in
             left.isBypassed == right.isBypassed ? left.firstReport < right.firstReport : right.isBypassed
         }
         guard let worst else { return .fine }
         return worst.isBypassed ? .impaired(worst.text) : .failing(worst.text)
+    }
+
+    /// The lasting failures that fail no probe. Nil if there are none.
+    package func warning(at now: MonotonicTime = .now) -> String? {
+        let texts = lasting(at: now).filter(\.isWarning).map(\.text).sorted()
+        return texts.isEmpty ? nil : texts.joined(separator: "; ")
+    }
+
+    private func lasting(at now: MonotonicTime) -> [Failure] {
+        state.withLock { failures in
+            failures.values.filter { now.nanoseconds(since: $0.lastReport) <= Self.expiry && $0.isLasting(at: now) }
+        }
     }
 }

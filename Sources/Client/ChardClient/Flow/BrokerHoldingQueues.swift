@@ -146,10 +146,11 @@ package final class BrokerHoldingQueues: Sendable {
     private func drainBatch(
         from source: String,
         to queue: String,
+        on client: (any BrokerClient)? = nil,
         deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool = { _ in false }
     ) async throws(BrokerError) -> DrainedBatch {
         let size = celery.broker.capabilities.contains(.quorumQueues) ? Self.quorumBatchSize : Self.batchSize
-        return try await mover.perform { (queues) throws(BrokerError) in
+        return try await (client ?? mover).perform { (queues) throws(BrokerError) in
             let taken = try queues.take(size, from: source).map { batch in
                 Taken(message: ParkedMessage(batch), tag: batch.deliveries[0].deliveryTag)
             }
@@ -215,13 +216,19 @@ package final class BrokerHoldingQueues: Sendable {
     }
 
     /// Moves some messages back to their queue, to its front if the broker can. Returns how many.
-    package func restore(from source: String, to queue: String) async throws(BrokerError) -> Int {
+    ///
+    /// - Parameter client: The caller's `connection()`, if it empties several queues at once.
+    package func restore(
+        from source: String,
+        to queue: String,
+        on client: (any BrokerClient)? = nil
+    ) async throws(BrokerError) -> Int {
         do throws(BrokerError) {
-            let restored = try await mover.perform { (queues) throws(BrokerError) in
+            let restored = try await (client ?? mover).perform { (queues) throws(BrokerError) in
                 try (queues as? any QueueRestoring)?.restore(from: source, to: queue)
             }
             if let restored { return restored }
-            return try await drainBatch(from: source, to: queue).takenCount
+            return try await drainBatch(from: source, to: queue, on: client).takenCount
         } catch  where error.kind == .notFound {
             return 0
         }

@@ -116,6 +116,10 @@ package final class BrokerLineIndex: LineStore {
         return Self.holdingQueue(of: line)
     }
 
+    package func holdingQueueIfFree(of line: FlowLine, in queue: String, usesReserve: Bool) async throws -> Int? {
+        try await holdingQueue(of: line, in: queue)
+    }
+
     package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) {}
     package func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) -> Bool { false }
 

@@ -12,7 +12,7 @@ extension Celery {
             RedisCommand("HSET", key: purgesKey, queue, Int(WallClock.microseconds / 1000)),
             RedisCommand("EXPIRE", key: purgesKey, 7 * 86400),
         ]
-        _ = try? await store.client.pipeline(commands, timeout: .seconds(2))
+        _ = try? await store.client.transaction(commands, timeout: .seconds(2))
     }
 
     /// The last purge of each recently purged queue, in milliseconds since 1970.

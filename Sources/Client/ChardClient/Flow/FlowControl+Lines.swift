@@ -8,7 +8,7 @@ extension FlowControl {
     package struct Line: Sendable {
         /// What they wait for, unless they are paused.
         package enum Reason: String, Sendable {
-            case slot, rate, throttle
+            case slot, rate, throttle, server
             /// Only for a free worker, in their turn. They are a backlog like the messages in their queue.
             case worker
 
@@ -17,6 +17,7 @@ extension FlowControl {
                 case .slot: "concurrency limit"
                 case .rate: "rate limit"
                 case .throttle: "throttle"
+                case .server: "server"
                 case .worker: "its turn"
                 }
             }
@@ -33,9 +34,12 @@ extension FlowControl {
         package var reason = Reason.slot
         /// The key of a throttle that `Throttled` has paused, and for how much longer.
         var pause: (scope: KeyedLine.Scope, time: Duration)?
+        /// What its tasks need a server for, such as `model llama3:latest`.
+        var service: String?
 
         /// Why its tasks wait, for people.
         package var reasonText: String {
+            if reason == .server, let service { return service }
             guard let pause else { return reason.text }
             return "throttle, paused for \(Self.roundedForDisplay(pause.time).settingText)"
         }
@@ -66,28 +70,43 @@ extension FlowControl {
     }
 
     private static let linesPerPage = 500
+    /// Stands in place of the key for a task's overflow queue.
+    private static let furtherKeys = "(further keys)"
 
     /// At most `limit` lines of each queue.
     package func lines(limit: Int = 500, where isWanted: (FlowLine) -> Bool = { _ in true }) async throws -> [Line] {
         var all: [Line] = []
         let configured = celery.configuration.catalogue.queues.map(\.name)
         let queues = Set(configured + (try await store.queuesWithParkedTasks()))
+        let bottlenecks = try await bottlenecks()
         for queue in queues.sorted() {
             for (line, number) in try await storedLines(of: queue, limit: limit) where isWanted(line) {
                 let name = ParkedMessage.holdingQueue(number, of: queue)
-                if let described = try await describe(line, in: queue, holdingQueue: name) { all.append(described) }
+                guard var described = try await describe(line, in: queue, holdingQueue: name) else { continue }
+                if described.reason == .worker, described.service != nil, bottlenecks[queue] != nil {
+                    described.reason = .server
+                }
+                // The store does not list the keys of an overflow queue. They count like the task's other keys.
+                if line.isOverflow, let other = all.last(where: { $0.queue == queue && $0.task == described.task }) {
+                    described.reason = other.reason
+                }
+                all.append(described)
             }
         }
         return all
     }
 
+    /// Up to `limit` lines. Overflow lines are never left out, and come last.
     private func storedLines(of queue: String, limit: Int) async throws -> [(line: FlowLine, holdingQueue: Int)] {
         var cursor = 0
         var lines: [(line: FlowLine, holdingQueue: Int)] = []
         repeat {
-            lines += try await store.lines(of: queue, from: &cursor, count: min(limit, Self.linesPerPage))
-        } while cursor != 0 && lines.count < limit
-        return Array(lines.prefix(limit))
+            lines += try await store.lines(of: queue, from: &cursor, count: Self.linesPerPage)
+        } while cursor != 0 && lines.count < max(limit, HoldLimits.holdingQueues)
+
+        let overflows = lines.filter { $0.line.isOverflow }
+        let others = lines.filter { !$0.line.isOverflow }
+        return Array(others.prefix(max(0, limit - overflows.count))) + overflows
     }
 
     /// Returns nil for a holding queue whose line is unknown.
@@ -102,6 +121,8 @@ extension FlowControl {
             return try await describe(keyed: keyed, in: queue, holdingQueue: holdingQueue)
         case .pause(let id):
             return Line(queue: queue, holdingQueue: holdingQueue, task: nil, key: id, running: 0)
+        case .overflow(let task):
+            return Line(queue: queue, holdingQueue: holdingQueue, task: task, key: Self.furtherKeys, running: 0)
         case .stray:
             return nil
         }
@@ -109,7 +130,7 @@ extension FlowControl {
 
     /// The holding queues whose tasks more workers would help.
     package func backlogs() async throws -> Set<String> {
-        let keyed = try await lines(limit: HoldLimits.holdingQueues) { $0.keyed != nil }
+        let keyed = try await lines(limit: HoldLimits.holdingQueues) { $0.keyed != nil || $0.isOverflow }
         return Set(keyed.filter { $0.reason == .worker }.map(\.holdingQueue))
     }
 
@@ -125,6 +146,7 @@ extension FlowControl {
             running: 0,
             reason: .worker
         )
+        line.service = keyed.server
 
         func hasDeniedTasks(_ resource: FlowLine) async throws -> Bool {
             try await store.throttling(of: KeyedLine.refusals(of: resource)) != nil

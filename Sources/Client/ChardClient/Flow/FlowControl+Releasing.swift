@@ -146,6 +146,8 @@ extension Celery {
             count += discarded.count
             turns += discarded.turns
         }
+        // Workers then delete what they have read ahead from the overflow queues.
+        await notePurge(of: ParkedMessage.holdingQueuePrefix + queue)
         do {
             // Without Redis there is no flow control, and nothing to release.
             if let control = try? FlowControl(self) {

@@ -91,15 +91,24 @@ struct FlowStore: HoldStore {
     // MARK: Holding queues
 
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
-        let reply = try await client.evaluate(
-            FlowScripts.assignHoldingQueue,
-            keys: lineKeys(queue) + [queueCountKey(queue), queuesKey],
-            arguments: [line.text, line.maxHoldingQueues, queue, line.isPerKey ? 1 : 0]
-        )
-        guard let holdingQueue = reply.text.flatMap(Int.init) else {
+        guard let holdingQueue = try await assign(line, in: queue, maxLines: nil) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")
         }
         return holdingQueue
+    }
+
+    func holdingQueueIfFree(of line: FlowLine, in queue: String, usesReserve: Bool) async throws -> Int? {
+        let maxLines = usesReserve ? HoldLimits.holdingQueuesWithReserve : HoldLimits.holdingQueuesOfLimits
+        return try await assign(line, in: queue, maxLines: maxLines)
+    }
+
+    private func assign(_ line: FlowLine, in queue: String, maxLines: Int?) async throws -> Int? {
+        let reply = try await client.evaluate(
+            FlowScripts.assignHoldingQueue,
+            keys: lineKeys(queue) + [queueCountKey(queue), queuesKey],
+            arguments: [line.text, HoldLimits.holdingQueues, queue, line.isPerKey ? 1 : 0, maxLines ?? 0]
+        )
+        return reply.text.flatMap(Int.init)
     }
 
     func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) async throws {

@@ -1,6 +1,6 @@
 import ChardIO
 
-/// The line of a task with a throttle, fairness or a named concurrency limit.
+/// The line of a task with a throttle, fairness or a named concurrency limit, or that needs a server's turn.
 ///
 /// It has the keys of all the task's rules. So a message waits in one line only, and its call acquires all that it needs.
 package struct KeyedLine: Sendable, Hashable {
@@ -19,7 +19,7 @@ package struct KeyedLine: Sendable, Hashable {
         package var shared: Scope { Scope(name: name, key: KeyedLine.values(of: key)) }
     }
 
-    /// Nil if only fairness applies. Tasks of all names then share the line.
+    /// Nil if only fairness or a server's turn applies. Tasks of all names then share the line.
     package var task: String?
     /// The scope of the concurrency limit. Its name is empty for the task's own limit.
     package var limit: Scope?
@@ -30,10 +30,12 @@ package struct KeyedLine: Sendable, Hashable {
     package var isDue = false
     /// Each priority has a line of its own, so that every worker knows which goes first. See `PriorityScale`.
     package var rank: Int?
+    /// What its tasks need a server's turn for, such as `model llama3:latest`.
+    package var server: String?
 
     package init() {}
 
-    package var isOnlyFair: Bool { task == nil }
+    package var isOnlyFair: Bool { task == nil && server == nil }
 
     /// The line under which the slots of its concurrency limit are stored.
     package var slots: FlowLine? {
@@ -57,6 +59,8 @@ package struct KeyedLine: Sendable, Hashable {
     }
 
     /// Eight fields with tabs between them. A key has a `+` before it, because it may be empty.
+    ///
+    /// The server follows the rank after a space, so that a worker of 0.4.0 still finds the line's messages.
     var text: String {
         func field(forKey key: String?) -> String { key.map { "+" + $0 } ?? "" }
 
@@ -68,7 +72,7 @@ package struct KeyedLine: Sendable, Hashable {
             field(forKey: throttle?.key),
             field(forKey: fair),
             isDue ? "due" : "",
-            rank.map(String.init) ?? "",
+            (rank.map(String.init) ?? "") + (server.map { " " + $0 } ?? ""),
         ]
         return fields.joined(separator: "\t")
     }
@@ -82,6 +86,9 @@ package struct KeyedLine: Sendable, Hashable {
         throttle = key(4).map { Scope(name: String(parts[3]), key: $0) }
         fair = key(5)
         isDue = !parts[6].isEmpty
-        rank = Int(parts[7])
+        let digits = parts[7].utf8.prefix { $0 != UInt8(ascii: " ") }
+        rank = Int(Substring(digits))
+        let rest = parts[7].utf8.dropFirst(digits.count + 1)
+        server = rest.isEmpty ? nil : String(Substring(rest))
     }
 }

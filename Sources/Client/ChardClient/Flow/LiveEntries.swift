@@ -62,7 +62,8 @@ package final class LiveEntries: Sendable {
         try await send([command, RedisCommand("SET", key: changeKey, change)])
     }
 
+    /// In a transaction, because a reader that saw the change mark first would keep the old entries.
     private func send(_ commands: [RedisCommand]) async throws {
-        if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
+        if let error = try await client.transaction(commands).lazy.compactMap(\.firstError).first { throw error }
     }
 }

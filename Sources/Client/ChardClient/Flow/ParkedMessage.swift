@@ -19,6 +19,8 @@ package struct ParkedMessage {
 
     /// The line that a message waits in, so that lines can share a holding queue.
     package static let lineHeader = "x-chard-line"
+    /// In an overflow queue, the message's position there and the line of its key, separated by a tab.
+    package static let overflowHeader = "x-chard-overflow"
     package static let turnHeader = "x-chard-turn"
     package static let holdingQueuePrefix = "chard.waiting."
 

@@ -1,5 +1,5 @@
--- Returns the number of a line's holding queue, and assigns one if the line has none. Lines share holding queues only
--- when the maximum is reached.
+-- Returns the number of a line's holding queue, and assigns one if the line has none. Returns nil instead if the
+-- queue has `max_lines` lines. Lines share holding queues only when all are in use.
 
 -- include: holding_queue_keys
 local count_key = KEYS[5]
@@ -9,6 +9,8 @@ local line = ARGV[1]
 local max_count = tonumber(ARGV[2])
 local queue = ARGV[3]
 local may_share = ARGV[4] == '1'
+-- 0 for no limit.
+local max_lines = tonumber(ARGV[5])
 
 -- include: clock
 
@@ -29,8 +31,12 @@ local function share_one_of(count)
   return candidate
 end
 
-redis.call('HSET', arrivals_key, line, now)
 local holding_queue = redis.call('HGET', holding_queues_key, line)
+if not holding_queue and max_lines > 0 and redis.call('HLEN', holding_queues_key) >= max_lines then
+  return false
+end
+
+redis.call('HSET', arrivals_key, line, now)
 if holding_queue then
   return holding_queue
 end

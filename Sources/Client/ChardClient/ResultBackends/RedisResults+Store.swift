@@ -17,7 +17,12 @@ extension RedisResults: ResultStore {
 
     // MARK: Groups and chords
 
-    package func prepare(groups: [ResultTuple], chords sizes: [(group: String, size: Int)]) async throws {
+    package func prepare(
+        groups: [ResultTuple],
+        chords sizes: [(group: String, size: Int)],
+        isForTask: Bool
+    ) async throws {
+        let whenFull: FullServer.Policy = isForTask ? .useReserve : .reject
         var commands = groups.map(saveCommand)
         for (group, size) in sizes {
             commands.append(RedisCommand("DEL", key: chords.key(group, ".c")))
@@ -25,11 +30,11 @@ extension RedisResults: ResultStore {
         }
         let replies: [RedisValue]
         do {
-            replies = try await client.pipeline(commands)
+            replies = try await client.pipeline(commands, whenFull: whenFull)
         } catch {
             guard case .lost = error else { throw error }
             // No message has been published yet, so a repeat is harmless. It waits for the next connection.
-            replies = try await client.pipeline(commands)
+            replies = try await client.pipeline(commands, whenFull: whenFull)
         }
         if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
     }
@@ -56,7 +61,7 @@ extension RedisResults: ResultStore {
             isFirst: part.isFirst,
             size: part.size
         )
-        return ChordCount(reply: try await call(counting))
+        return ChordCount(reply: try await call(counting, whenFull: .useReserve))
     }
 
     package func chordParts(_ group: String) async throws -> [[UInt8]?] {
@@ -75,8 +80,11 @@ extension RedisResults: ResultStore {
         _ = try await client.send(RedisCommand("DEL", key: chords.key(group, ".s")))
     }
 
-    func call(_ call: ChordCommands.RedisCall) async throws(RedisError) -> RedisValue {
-        try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments)
+    func call(
+        _ call: ChordCommands.RedisCall,
+        whenFull: FullServer.Policy? = nil
+    ) async throws(RedisError) -> RedisValue {
+        try await client.evaluate(call.script, keys: call.keys, arguments: call.arguments, whenFull: whenFull)
     }
 }
 

@@ -8,9 +8,9 @@ import Synchronization
 package final class RedisResults: ResultReader {
     package let commands: RedisResultCommands
     let chords: ChordCommands
+    /// Its writes pass on a full server, because most are Chard's own small state. Pass `whenFull` for an app's data.
     package let client: RedisClient
     package let echoes: ResultEchoes
-    package let fullServer: FullServer?
     /// False for Chard's store in the broker, where workers store no states of tasks.
     package let holdsResults: Bool
     /// Whether the broker's ACL has turned out to deny the store. See `Celery.checkStore`.
@@ -22,7 +22,6 @@ package final class RedisResults: ResultReader {
         _ settings: ResultBackendSettings,
         url: RedisURL,
         keys: KeyRing? = nil,
-        isBroker: Bool = false,
         holdsResults: Bool = true,
         onDenial: RedisDenialHandler? = nil
     ) {
@@ -35,14 +34,14 @@ package final class RedisResults: ResultReader {
             environmentPrefix: settings.environmentPrefix,
             keys: keys
         )
-        fullServer = isBroker && !url.isCluster ? FullServer(key: commands.prefix + "chard-full") : nil
         chords = ChordCommands(
             keyPrefix: commands.prefix,
             expires: commands.expiry,
             isOrdered: settings.chordOrdered,
             isCluster: url.isCluster
         )
-        var options = RedisClientOptions(timeout: settings.timeout, onDenial: onDenial)
+        var options = RedisClientOptions(timeout: settings.timeout, onDenial: onDenial, whenFull: .force)
+        options.baselineKey = commands.prefix + "chard-full"
         options.connectsOnFirstCall = !holdsResults
         options.connection.clientName = "chard"
         options.connection.awaitsReplica = url.hasSuccessors
@@ -62,10 +61,11 @@ package final class RedisResults: ResultReader {
     package func store(_ document: ResultDocument) async throws {
         var stamp = DateStamp()
         let bytes = commands.protect(document.bytes(now: WallClock.microseconds, stamp: &stamp))
-        _ = try await evaluateToFinish(
+        _ = try await client.evaluateState(
             RedisResultCommands.storeScript,
             keys: [commands.key(of: document.taskID)],
-            arguments: commands.arguments(bytes, runBegan: document.runBegan)
+            arguments: commands.arguments(bytes, runBegan: document.runBegan),
+            whenFull: .useReserve
         )
         // Tasks that end without a run, such as a chord's body that can't be sent, need not know what they follow.
         if document.status.isReady { echoes.add([document.taskID]) }
@@ -78,7 +78,7 @@ package final class RedisResults: ResultReader {
         ]
         let prefixes = try await commands.namespace.prefixes(of: names, on: client)
         let keys: [String] = [commands.key(of: message.taskID)] + zip(prefixes, names).map { $0.0 + $0.1 }
-        let reply = try await evaluateToFinish(
+        let reply = try await client.evaluateState(
             RedisResultCommands.startScript,
             keys: keys,
             arguments: ["86400", unlessFinished ? "1" : "0", start, commands.namespace.mark]

@@ -52,12 +52,13 @@ extension RedisClient {
     package func evaluateState(
         _ script: RedisScript,
         keys: [String],
-        arguments: [any RedisArgument] = []
+        arguments: [any RedisArgument] = [],
+        whenFull: FullServer.Policy? = nil
     ) async throws -> RedisValue {
-        let reply = try await evaluate(script, keys: keys, arguments: arguments)
+        let reply = try await evaluate(script, keys: keys, arguments: arguments, whenFull: whenFull)
         guard reply.isNull, let key = keys.first else { return reply }
         try await storeAsText(key)
-        return try await evaluate(script, keys: keys, arguments: arguments)
+        return try await evaluate(script, keys: keys, arguments: arguments, whenFull: whenFull)
     }
 
     /// Replaces a compressed state with its text, unless it has changed. A corrupt one is deleted, because the caller is about to
@@ -66,7 +67,8 @@ extension RedisClient {
         let stored = try await send(RedisCommand("GET", key: key))
         guard let bytes = stored.bytes, StoredPayload.isCompressed(bytes) else { return }
         let text = (try? StoredPayload.decompressed(bytes, maxBytes: Self.maxTextBytes)) ?? []
-        _ = try await evaluate(Self.replaceScript, keys: [key], arguments: [Digest.hex(Digest.sha1(bytes)), text])
+        let arguments: [any RedisArgument] = [Digest.hex(Digest.sha1(bytes)), text]
+        _ = try await evaluate(Self.replaceScript, keys: [key], arguments: arguments, whenFull: .useReserve)
     }
 
     /// Just below the largest value that Redis stores.

@@ -1,7 +1,7 @@
 /// The state that all workers share for flow control: slots, budgets, holding queues, claims, bursts and pauses.
 ///
 /// Each method is one atomic step. Everything that a worker holds here expires unless the worker renews it (G9).
-package protocol HoldStore: LineStore, ThrottleStore {
+package protocol HoldStore: LineStore, ThrottleStore, TurnStore {
     // MARK: Pauses and rules set at run time
 
     /// All pauses and rules that were set at run time, by name.
@@ -110,9 +110,11 @@ package enum HoldLimits {
     package static let lease = Duration.seconds(10)
     /// The most holding queues of one queue. Further lines share them.
     package static let holdingQueues = 1100
-    /// The number of holding queues from which lines with a key share one, so that rate limits and pauses get their
-    /// own.
+    /// While a queue has this many lines, a further key is parked in its task's overflow queue.
     package static let holdingQueuesOfLimits = 1000
+    /// Up to this many lines, a key that holds up an overflow queue still gets a holding queue. The rest are for rate
+    /// limits, pauses and overflow queues.
+    package static let holdingQueuesWithReserve = 1050
     /// How long a line stays open after a message has arrived.
     package static let openAfterArrival = Duration.seconds(1)
     /// How long a line stays open after a worker has reported that it holds one of the line's messages.

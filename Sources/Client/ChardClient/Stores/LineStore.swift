@@ -2,6 +2,11 @@
 package protocol LineStore: Sendable {
     /// The number of the holding queue for a line, which is assigned if the line has none.
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int
+    /// The number of the holding queue for a line with a key. Nil if the line has none, and the queue has too many
+    /// lines.
+    ///
+    /// - Parameter usesReserve: Whether the limit is `HoldLimits.holdingQueuesWithReserve`.
+    func holdingQueueIfFree(of line: FlowLine, in queue: String, usesReserve: Bool) async throws -> Int?
     /// Records that a message of the line was parked. Assigns the holding queue again if the line was closed meanwhile.
     ///
     /// - Parameter isHeld: Whether a worker holds the message, which may return to that queue. The line then stays

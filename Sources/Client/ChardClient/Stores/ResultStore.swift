@@ -45,7 +45,9 @@ package protocol ResultStore: ResultBackend, ResultReader {
     // MARK: Groups and chords
 
     /// Saves groups and sets the sizes of chords, before their tasks are published.
-    func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)]) async throws
+    ///
+    /// - Parameter isForTask: Whether a task cannot finish without them, so that a full server should accept them.
+    func prepare(groups: [ResultTuple], chords: [(group: String, size: Int)], isForTask: Bool) async throws
     /// The stored JSON of a saved group.
     func groupDocument(_ id: String) async throws -> [UInt8]?
     func deleteGroup(_ id: String) async throws

@@ -9,10 +9,12 @@ public enum TaskBody: Sendable {
     case json(bytes: [UInt8], args: Range<Int>, kwargs: Range<Int>, embed: Range<Int>?)
     case values(args: [CeleryValue], kwargs: CeleryMap, embed: CeleryMap?)
 
-    /// The arguments, parsed.
+    /// The arguments, parsed. Their size was checked when the message was decoded.
     ///
     /// - Throws: `JSONError` if a kombu envelope in them is of an unknown type or broken; all else was checked before.
-    public func values(limits: DecodingLimits = .init()) throws(JSONError) -> (args: [CeleryValue], kwargs: CeleryMap) {
+    public func values(
+        limits: DecodingLimits = .init(maxBodyBytes: .max)
+    ) throws(JSONError) -> (args: [CeleryValue], kwargs: CeleryMap) {
         switch self {
         case .values(let args, let kwargs, _): return (args, kwargs)
         case .json(let bytes, let args, let kwargs, _):

@@ -30,6 +30,7 @@ package enum OldestMessageRule: AlertRule {
     /// More workers help only if the present ones are working.
     private static func advice(_ queue: QueuePicture, _ inputs: AlertInputs) -> String {
         if queue.isPaused { return "resume the queue" }
+        if let advice = inputs.held.serverAdvice(for: queue.name) { return advice }
         if let cause = inputs.work.first(where: { $0.queues.contains(queue.name) }) { return cause.text }
         if queue.backlog?.isGrowing == true { return "the backlog grows; unless workers are stuck, add some" }
         return "check whether this queue's workers are stuck; if they are only busy, add workers"
@@ -62,6 +63,12 @@ package enum OldestMessageRule: AlertRule {
 }
 
 extension HeldCounts {
+    /// An alert's advice for a queue whose tasks wait for a server. Nil if they wait for none.
+    func serverAdvice(for queue: String) -> String? {
+        guard let bottleneck = bottlenecks[queue]?.first else { return nil }
+        return "\(bottleneck.server) is \(bottleneck.cause.rawValue): \(bottleneck.remedy); more workers will not help"
+    }
+
     /// The pause that has held tasks of the queue for the longest time.
     fileprivate func oldestPause(in queue: String) -> Paused? {
         pauses.filter { $0.queues[queue] ?? 0 > 0 }.min { $0.holdingSince ?? .infinity < $1.holdingSince ?? .infinity }

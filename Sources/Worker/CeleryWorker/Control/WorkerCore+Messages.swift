@@ -44,7 +44,7 @@ extension WorkerCore {
             guard let eta = message.eta else { continue }
             tasks.append(ScheduledTask(id: message.id, eta: eta, info: info))
         }
-        for entry in postponement.held.all() where withListed || !entry.isListed {
+        for entry in postponement.scheduled where withListed || !entry.isListed {
             let info =
                 switch entry.content {
                 case .held(let message): infos.one(message)

@@ -47,7 +47,7 @@ extension WorkerCore {
             try control.actions.terminate?(self, (run, signal))
         }
         let messages = waitingMessages
-        let waiting = (messages.reserved + messages.early).map(\.id) + postponement.held.all().map(\.id)
+        let waiting = (messages.reserved + messages.early).map(\.id) + postponement.scheduled.map(\.id)
             + flow.parked.all.map(\.id)
         return (runs.map(\.message.id) + waiting.filter(wanted.contains)).unique
     }

@@ -60,7 +60,8 @@ struct StatsCommand: ControlCommand {
         var slots: CeleryMap = [:]
         for lane in core.pool.consumed { slots[lane.queue.name] = .int(lane.queue.concurrency) }
         var own: CeleryMap = [
-            "slots": .map(slots),
+            "slots": .map(slots), "running-by-queue": runningByQueue(core.runs.running.all),
+            "at-servers": runningByQueue(core.runs.running.all.filter(\.dependsOnServer)),
             "running": .int(counts.running), "waiting": .int(counts.waiting), "threads": .int(counts.threads),
             "stuck": .array(stuck), "events-dropped": .int(core.events.droppedCount.load(ordering: .relaxed)),
             "duplicates": .int(core.runs.totals.duplicates.load(ordering: .relaxed)), "machine": .map(Machine.size),
@@ -71,6 +72,12 @@ struct StatsCommand: ControlCommand {
             own["pod"] = ["name": .string(pod.name), "namespace": pod.namespace.map(CeleryValue.string) ?? .null]
         }
         return own
+    }
+
+    private static func runningByQueue(_ runs: [TaskRun]) -> CeleryValue {
+        var counts: CeleryMap = [:]
+        for run in runs { counts[run.queueName] = .int((counts[run.queueName]?.intValue ?? 0) + 1) }
+        return .map(counts)
     }
 
     private static func usage(_ usage: ProcessUsage) -> CeleryMap {

@@ -19,7 +19,9 @@ extension WorkerCore {
 
     func health() async -> ProcessHealth {
         async let redis = resultBackendVerdict()
+        async let probe: Void = probeStoreMemory()
         let silence = await broker.silence()
+        await probe
         var checks = [ProcessHealth.Check("broker", brokerVerdict), .init("consuming", consumingVerdict)]
         checks.append(.init("thread", silence.map(Self.verdict(ofSilence:)) ?? .fine))
         checks.append(.init("runners", runnersVerdict))
@@ -27,7 +29,9 @@ extension WorkerCore {
         if let python = pythonVerdict { checks.append(.init("python", python)) }
         if let celeryBeat { checks.append(.init("beat", celeryBeat.verdict)) }
         if let redis = await redis { checks.append(.init("result_backend", redis)) }
-        return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun, warnings: celery.denials.warnings)
+        var warnings = celery.denials.warnings
+        warnings["servers"] = troubles.warning()
+        return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun, warnings: warnings)
     }
 
     private var brokerVerdict: ProcessHealth.Verdict {

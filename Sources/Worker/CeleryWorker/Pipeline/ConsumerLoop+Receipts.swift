@@ -7,17 +7,22 @@ import Synchronization
 /// Receipts are separate batches, so that a Redis that rejects them still stores results. A missing one costs a second
 /// run at most.
 extension ConsumerLoop {
-    /// The token of batches whose reply is ignored. No batch of results has this token.
-    private static let ignoredToken: UInt64 = 0
+    /// The tokens of the batches that add receipts. No other batch has them.
+    private static let addingToken: UInt64 = 0
+    private static let forcingToken = UInt64.max
 
     var isConfirming: Bool { !removing.isEmpty || acknowledgements.isConfirming }
 
     func addReceipts(of items: [Outbox.Item]) {
-        guard let redis, let commands = results?.commands else { return }
+        guard let redis, let results else { return }
         let receipts = items.compactMap(\.receipt)
         guard !receipts.isEmpty else { return }
-        let batch = commands.addReceipts(receipts)
-        redis.append(batch.commands, replies: batch.replies, token: Self.ignoredToken)
+        let batch = results.commands.addReceipts(receipts)
+        redis.append(batch.commands, replies: batch.replies, token: Self.addingToken)
+        // This cannot wait for the rejection, because a late receipt could follow its own removal.
+        guard areReceiptsRejected else { return }
+        let forced = results.client.fullServer.forceEach(batch.commands, .force)
+        redis.append(forced, replies: batch.replies, token: Self.forcingToken)
     }
 
     /// Asks the broker to confirm the acknowledgements that were sent, and removes the confirmed receipts. Returns when
@@ -32,9 +37,12 @@ extension ConsumerLoop {
         }
     }
 
-    /// Handles a reply from Redis if it is to a removal. A failed removal is repeated, because a receipt that stayed
-    /// could hide a later message.
-    func removedReceipts(_ reply: RedisBatchReply) {
+    /// Handles a reply to a batch of receipts. A failed removal is repeated, because a receipt that stayed could hide a
+    /// later message.
+    func handleReceipts(_ reply: RedisBatchReply) {
+        if reply.token == Self.addingToken {
+            areReceiptsRejected = results?.client.fullServer.noteRejection(reply.firstError) == true
+        }
         guard let receipts = removing.removeValue(forKey: reply.token), reply.outcome != .answered else { return }
         acknowledgements.confirmedReceipts += receipts
         parts.broker.waker.wake()

@@ -54,7 +54,11 @@ final class ConsumerLoop: ReactorSource {
     var absent = AbsentQueues()
     /// Receipts whose removal Redis has not answered yet.
     var removing: [UInt64: [UInt64]] = [:]
+    /// Whether Redis was full when it last answered a batch of receipts.
+    var areReceiptsRejected = false
     private var storing: [UInt64: Outbox.Batch] = [:]
+    /// The tokens of the batches that were sent to a full server's reserve.
+    private var usingReserve: Set<UInt64> = []
     /// Bytes of all batches that Redis has not taken yet.
     private var unstored = 0
     /// From how many on, nothing more is consumed whose acknowledgement does not wait for its result.
@@ -148,11 +152,12 @@ final class ConsumerLoop: ReactorSource {
         return true
     }
 
-    private func store(_ batch: Outbox.Batch, _ redis: any RedisLink) {
+    private func store(_ batch: Outbox.Batch, _ redis: any RedisLink, forced: [UInt8]? = nil) {
         let token = takeToken()
         storing[token] = batch
+        if forced != nil { usingReserve.insert(token) }
         addReceipts(of: batch.items)
-        redis.append(batch.commands, replies: batch.replies, token: token)
+        redis.append(forced ?? batch.commands, replies: batch.replies, token: token)
     }
 
     func takeToken() -> UInt64 {
@@ -161,13 +166,15 @@ final class ConsumerLoop: ReactorSource {
     }
 
     private func stored(_ reply: RedisBatchReply) {
-        guard let batch = storing.removeValue(forKey: reply.token) else { return removedReceipts(reply) }
+        guard let batch = storing.removeValue(forKey: reply.token) else { return handleReceipts(reply) }
+        let hasUsedReserve = !usingReserve.isEmpty && usingReserve.remove(reply.token) != nil
         switch reply.outcome {
         case .lost:
             // Storing twice does no harm, so nothing needs to be known of what arrived.
             retry(batch, after: .zero)
         case .answered where reply.firstError != nil:
-            if FullServer.isCause(of: reply.firstError), storeInFullServer(batch) { return }
+            let isFull = results?.client.fullServer.noteRejection(reply.firstError) == true
+            if isFull, !hasUsedReserve { return storeInFullServer(batch) }
             if let failure = reply.errors.first {
                 let error = RedisDenial(failure, in: batch.commands)?.error ?? failure.error
                 parts.troubles.note("storing results", RedisError.server(error))
@@ -215,17 +222,16 @@ final class ConsumerLoop: ReactorSource {
         redis.flush()
     }
 
-    /// False if the server has rejected that too, or is not the broker.
-    private func storeInFullServer(_ batch: Outbox.Batch) -> Bool {
-        guard let redis, let results, let server = results.fullServer else { return false }
-        let guarded = results.commands.guarded(batch.commands) ?? (batch.commands, batch.replies)
-        var forced = batch
-        (forced.commands, forced.replies) = (server.forcing(guarded.commands), guarded.replies)
-        guard forced.commands != batch.commands else { return false }
-        unstored += forced.commands.count - batch.commands.count
-        store(forced, redis)
+    /// Stores the batch in the server's reserve. It keeps its usual commands, which pass once the server has room.
+    private func storeInFullServer(_ batch: Outbox.Batch) {
+        guard let redis, let results else { return }
+        var batch = batch
+        if let guarded = results.commands.guarded(batch.commands) {
+            unstored += guarded.commands.count - batch.commands.count
+            (batch.commands, batch.replies) = guarded
+        }
+        store(batch, redis, forced: results.client.fullServer.forceEach(batch.commands, .useReserve))
         redis.flush()
-        return true
     }
 
     /// A Python worker has compressed what is there, which no script can read.

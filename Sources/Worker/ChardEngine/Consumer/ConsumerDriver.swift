@@ -194,6 +194,7 @@ package final class ConsumerDriver {
     package func forgetChannel(of lane: Lane) {
         _ = machines[lane.index]?.handle(.channelClosed)
         declaredTurnQueues.remove(lane.index)
+        lane.consumesDelays.store(false, ordering: .relaxed)
         lane.epoch.add(1, ordering: .relaxed)
         resetTracker(of: lane)
         broker.fetches.abandon(lane: lane.index)
@@ -265,6 +266,7 @@ package final class ConsumerDriver {
         case .consumeDelays(let waits):
             let exists = try channel.consumeDelays(waits: waits)
             lane.hasDelays.store(exists, ordering: .relaxed)
+            lane.consumesDelays.store(exists, ordering: .relaxed)
             try handle(.consumedDelays(exists), of: lane, on: connection)
         case .cancel(let source, let waits): try channel.cancel(source, waits: waits)
         case .requeuePrefetched: return try requeueWaiting(lane: lane.index, on: connection)

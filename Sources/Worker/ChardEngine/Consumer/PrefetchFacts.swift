@@ -11,6 +11,8 @@ struct PrefetchFacts: Equatable {
     var kept = 0
     /// The window that ``YieldPolicy`` has chosen, or 0 if it has chosen none.
     var narrowWindow = 0
+    /// How many messages fairness must see beyond the running tasks, also through a narrow window.
+    var readAhead = 0
 
     /// The queue's full prefetch. It is never less than the slots, or some of them would stay empty. Leased tasks need
     /// no more than that, because their messages are acknowledged when they start.
@@ -22,7 +24,7 @@ struct PrefetchFacts: Equatable {
 
     /// The prefetch of the next consumer.
     var window: UInt16 {
-        narrowWindow == 0 ? prefetch : UInt16(clamping: narrowWindow + Self.places(for: kept))
+        narrowWindow == 0 ? prefetch : UInt16(clamping: narrowWindow + Self.places(for: max(kept, readAhead)))
     }
 
     /// The extra prefetch for `kept` messages. It is rounded up to a power of two, because each change needs a new

@@ -4,7 +4,7 @@ import Logging
 import Synchronization
 
 /// Runs a ``YieldPolicy`` for each queue that may yield: reports the queue's load to it, and carries out its actions.
-/// It also makes room in the windows that ``HeldCountdowns`` crowd.
+/// It also makes room in the windows that ``UnmovedMessages`` crowd.
 package final class PrefetchWatch: WorkerComponent {
     private static let probeTimeout = Duration.seconds(2)
     /// How often a crowded window is checked, in case a slot has become free unnoticed.
@@ -37,14 +37,14 @@ package final class PrefetchWatch: WorkerComponent {
     /// should be called again.
     package func look() -> MonotonicTime {
         let now = clock.now
-        return min(lookAtCountdowns(at: now), pool.mayMove ? lookAtPolicies(at: now) : .distantFuture)
+        return min(lookAtUnmoved(at: now), pool.mayMove ? lookAtPolicies(at: now) : .distantFuture)
     }
 
-    private func lookAtCountdowns(at now: MonotonicTime) -> MonotonicTime {
-        guard pool.countdownCount.load(ordering: .relaxed) > 0 else { return .distantFuture }
+    private func lookAtUnmoved(at now: MonotonicTime) -> MonotonicTime {
+        guard pool.unmoved.mayExist else { return .distantFuture }
         var next = MonotonicTime.distantFuture
         for lane in pool.consumed {
-            let isStillCrowded = pool.makeRoomBesideCountdowns(in: lane)
+            let isStillCrowded = pool.makeRoomBesideUnmoved(in: lane)
             if isStillCrowded { next = now.advanced(by: Self.crowdedInterval) }
         }
         return next
@@ -175,13 +175,14 @@ package final class PrefetchWatch: WorkerComponent {
     /// that is being moved cannot start, so a move must not begin if it would hang.
     private func checkBrokerAccepts() async throws(BrokerError) {
         guard !celery.broker.capabilities.contains(.deduplication) else { return }
-        let probe = BrokerMessage(
+        var probe = BrokerMessage(
             exchange: "",
             routingKey: "chard.nowhere",
             mandatory: false,
             properties: [0, 0],
             body: []
         )
+        probe.waitsForRoom = false
         try await celery.publisher.publish([probe], timeout: Self.probeTimeout)
     }
 }

@@ -76,7 +76,12 @@ final class MixedFleetWatch: EngineComponent {
 
     private func returnBacklog(of lane: Lane) async throws {
         let queue = lane.queue.name
-        for number in pool.runners.read({ $0.fairBacklog(lane: lane.index) }) {
+        let (backlog, isParking) = pool.runners.read { scheduler in
+            (scheduler.fairBacklog(lane: lane.index), scheduler.isParking(lane: lane.index))
+        }
+        // The next call returns the messages that are still on their way to a holding queue.
+        if isParking { nextChecks.withLock { $0[lane.index] = nil } }
+        for number in backlog {
             // Only the counted messages are moved, because another worker may still be parking more.
             var remaining = try await holdingQueues.count(number, of: queue) ?? 0
             let source = ParkedMessage.holdingQueue(number, of: queue)

@@ -180,8 +180,13 @@ final class DuplicateResults: WorkerComponent {
 
     // MARK: Reading results
 
-    /// The final state of a task, or nil if none is stored.
+    /// The final state of a task, or nil if none is stored. An unreadable state counts as none, so that it does not fail
+    /// the task's duplicates.
     func stored(_ id: String, _ known: KnownTask?) async throws -> FinalState? {
+        try await unlessFinal { try await readFinalState(of: id, known) }
+    }
+
+    private func readFinalState(of id: String, _ known: KnownTask?) async throws -> FinalState? {
         if let task = known?.task.python, let python {
             let state = try await python.finalState(of: id, task: task.name)
             return state.map { .python(task: task.name, id: id, succeeded: $0 == .success) }

@@ -10,11 +10,13 @@ struct FlowComponents: Sendable {
         let context = resources.context
         state = FlowState(context.celery)
         keys = FlowKeys(context, python: resources.pythonHost)
-        classifier = Classifier(keys: keys, rates: rates, pool: resources.pool)
+        let servers = ServerNeeds(resources, state)
+        classifier = Classifier(keys: keys, rates: rates, servers: servers, pool: resources.pool)
         lines = WaitingLines(
             permits: Permits(
                 flow: state,
                 rates: rates,
+                servers: servers,
                 runners: resources.pool.runners,
                 broker: resources.broker,
                 troubles: context.celery.troubles,

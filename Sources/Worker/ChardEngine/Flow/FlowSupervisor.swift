@@ -96,6 +96,7 @@ package final class FlowSupervisor: EngineComponent {
             try await followPauses()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.poll() }
             try await reportExhaustedLimits()
+            try await parts.classifier.servers.turns.reportWaits()
             return nil
         }
     }

@@ -17,9 +17,11 @@ extension TaskContext {
 }
 
 extension TaskRun {
-    /// The longest delay that the task has passed to `throttled(for:)`. Nil if it has not called that.
-    var requestedThrottle: Throttled? {
+    /// The error that ends the run even if the task has caught it: the longest delay that it has passed to
+    /// `throttled(for:)`, or else its wait for a server's turn.
+    var requestedWait: (any Error)? {
         guard let attachments = state.withLock({ $0.attachments }) else { return nil }
-        return attachments.one(RequestedWait.init).delay.withLock { $0 }.map(Throttled.init)
+        guard let delay = attachments.one(RequestedWait.init).delay.withLock({ $0 }) else { return retryForTurn }
+        return Throttled(delay)
     }
 }

@@ -6,7 +6,7 @@ import Synchronization
 /// Lets only the last task of a burst run.
 struct DebounceGate: Gate {
     /// A waiting message's place in the burst that it has joined.
-    struct Membership {
+    struct Membership: Equatable {
         var round: Int
         /// The message's name among the members of the burst.
         var name: String
@@ -17,7 +17,7 @@ struct DebounceGate: Gate {
     /// The round of a message that has not joined a burst yet.
     private static let noRound = 0
     /// The header with a message's ``Membership``. Its value is `ROUND MEMBER`, or `true` in format 2.
-    private static let header = "x-chard-burst"
+    static let header = "x-chard-burst"
 
     let flow: FlowState
     let keys: FlowKeys
@@ -50,8 +50,9 @@ struct DebounceGate: Gate {
         switch turn {
         case .run: return .pass
         case .wait(let time, let round):
-            let membership = Membership(round: round, name: member.name)
-            return .wait(.inBroker(time, headers: [Self.header: membership.headerValue]))
+            // It may have to wait in memory, where it would otherwise come back as a new member.
+            run.state.withLock { $0.passed.membership = Membership(round: round, name: member.name) }
+            return .wait(.inBroker(time))
         case .after(let other):
             let original = BurstMember.taskID(of: other)
             let ignoresResult = other.hasSuffix(BurstMember.silentSuffix)
@@ -65,7 +66,7 @@ struct DebounceGate: Gate {
         let id = run.message.id
         var suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
         if run.ignoresResult { suffix += BurstMember.silentSuffix }
-        let membership = Self.membership(of: run.message)
+        let membership = Self.membership(of: run)
         let delivery = run.delivery
         return BurstMember(
             name: membership?.name ?? "\(id)\t\(suffix)",
@@ -83,7 +84,9 @@ struct DebounceGate: Gate {
 
     /// The burst that a message has joined, or nil if it has joined none. A header that a task has passed on to another
     /// task does not count.
-    static func membership(of message: TaskMessage) -> Membership? {
+    static func membership(of run: TaskRun) -> Membership? {
+        if let joinedHere = run.state.withLock(\.passed.membership) { return joinedHere }
+        let message = run.message
         guard let value = message.header(header) else { return nil }
         // In format 2, a burst has one round, and its members are named by their task IDs.
         guard let text = value.stringValue else { return Membership(round: 1, name: message.id) }

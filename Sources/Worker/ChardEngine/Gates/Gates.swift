@@ -95,6 +95,6 @@ final class Gates: Sendable {
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
             || rates.limit(of: run.known) != nil || attempt.applies(to: run) || checksReplays || token.applies(to: run)
-            || lastAttempt.applies(to: run)
+            || lastAttempt.applies(to: run) || ServerNeeds.mayApply(to: run)
     }
 }

@@ -11,9 +11,10 @@ struct ServerGate: Gate {
     func applies(to run: TaskRun) -> Bool { run.message.awaitedServer != nil }
 
     func check(_ run: TaskRun) async -> Verdict {
-        guard let server = run.message.awaitedServer, let delay = await celery.awaitedServers?.delay(for: server) else {
-            return .pass
-        }
+        guard let awaited = run.message.awaitedServer, let servers = celery.awaitedServers,
+            let delay = await servers.delay(for: awaited)
+        else { return .pass }
+        UnavailableServers.note(await servers.displayName(of: awaited), awaitedBy: run, for: delay, celery)
         return .wait(.until(Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)))
     }
 }

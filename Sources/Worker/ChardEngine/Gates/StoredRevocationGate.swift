@@ -30,7 +30,7 @@ struct StoredRevocationGate: Gate {
             return .refuse(.revoked(message, by: .id, ignoresResult: run.ignoresResult))
         } catch {
             // A task that stores its result has to wait for the backend anyway. Others do not depend on it.
-            if (error as? PythonHelper.Failure)?.isOutage == true, !run.ignoresResult { throw error }
+            if (error as? PythonHelper.Failure)?.cause == .outage, !run.ignoresResult { throw error }
             troubles.note("checking whether a delayed task was revoked", error, isBypassed: true)
             return .pass
         }

@@ -10,7 +10,8 @@ struct TokenGate: Gate {
     /// Broadcast tasks are skipped, because they must run on every worker.
     @inline(__always)
     func applies(to run: TaskRun) -> Bool {
-        tokens.needsClaims && (run.message.hasToken || run.isRepeat) && run.delivery.lane.queue.broadcast == nil
+        tokens.needsClaims && (run.message.hasToken || run.isRepeat || run.delivery.mayHaveCopy)
+            && run.delivery.lane.queue.broadcast == nil
     }
 
     func check(_ run: TaskRun) async -> Verdict {

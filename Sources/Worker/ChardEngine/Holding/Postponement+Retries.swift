@@ -11,8 +11,8 @@ extension Postponement {
         FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader, TaskContext.originalHeader,
     ]
 
-    /// Publishes the next attempt. Returns false if the message was requeued meanwhile.
-    func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
+    /// Publishes the next attempt.
+    func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Retrier.End {
         await celery.note(run.message, in: .delayQueue, for: delay)
         let eta = Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)
         let info = { TaskInfo(context: self.context).kept(run.message) }
@@ -24,9 +24,11 @@ extension Postponement {
         // RETRY.
         let token = MessageToken()
         let operation = "sending the retry of \(run.message.label)"
-        return await retrier.untilDone(run.delivery, isOnlyCopy, operation) { isRepeat in
+        let end = await retrier.attempt(run.delivery, isOnlyCopy, operation, publishes: true) { isRepeat in
             try await self.publishRetry(of: run, after: delay, token: isRepeat ? token.repeated : token)
         }
+        if case .failed = end { record?.remove(run.message.id) }
+        return end
     }
 
     private func publishRetry(of run: TaskRun, after delay: Duration, token: MessageToken) async throws {
@@ -47,7 +49,8 @@ extension Postponement {
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
-            let message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
+            var message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
+            message.eta = retry.eta
             if try await OrderedRetries(resources: resources).publish(message, of: run) { return }
             // Without the delay queues, the retry is delivered at once and waits in a worker's memory.
             let isPermitted = try await publishIfPermitted { try await celery.publish(message, delay: delay) }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardHTTP
 import ChardIO
 import OrderedCollections
 import Synchronization
@@ -10,6 +11,17 @@ import Synchronization
 package protocol AwaitedServers: Sendable {
     /// How long a task should wait for a server. Nil if the server is available, or unknown here.
     func delay(for server: String) async -> Duration?
+
+    /// The name for people of the unavailable server that a message waits for.
+    func displayName(of awaited: String) async -> String
+
+    /// The servers that provide a `ServerChoice.service` now. It is empty if calls to it need no turn.
+    func servers(for service: String) -> [ServerChoice.Server]
+}
+
+extension AwaitedServers {
+    package func displayName(of awaited: String) async -> String { awaited }
+    package func servers(for service: String) -> [ServerChoice.Server] { [] }
 }
 
 extension Celery {

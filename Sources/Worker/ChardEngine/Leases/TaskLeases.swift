@@ -34,8 +34,15 @@ package final class TaskLeases: EngineComponent {
     ///
     /// - Parameter mayRetry: Called before each attempt but the first. False skips that attempt.
     func take(_ hold: LeaseHold, _ run: TaskRun, mayRetry: () async -> Bool) async -> Verdict {
-        guard let leases = store, let taking = await taking(of: hold, run, leases, mayRetry) else { return .abandon }
-        switch taking {
+        guard let leases = store else { return .abandon }
+        let acquisition: Lease.Acquisition?
+        do {
+            acquisition = try await taking(of: hold, run, leases, mayRetry)
+        } catch {
+            return .refuse(.cannotStart(run, because: error))
+        }
+        guard let acquisition else { return .abandon }
+        switch acquisition {
         case .taken(let fence, let starts, let isIDReused):
             run.state.withLock { $0.isIDReused = isIDReused }
             confirmAfterAcknowledgement(hold, run, leases)
@@ -91,13 +98,13 @@ package final class TaskLeases: EngineComponent {
         return request
     }
 
-    /// Asks Redis for the lease until it answers; nil when the message is no longer ours.
+    /// Asks Redis for the lease until it answers; nil when the message is no longer ours. Throws only final errors.
     private func taking(
         of hold: LeaseHold,
         _ run: TaskRun,
         _ leases: any LeaseLedger,
         _ mayRetry: () async -> Bool
-    ) async -> Lease.Acquisition? {
+    ) async throws -> Lease.Acquisition? {
         var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
@@ -107,6 +114,7 @@ package final class TaskLeases: EngineComponent {
                 }
                 return try await leases.take(request)
             } catch {
+                if ErrorKind(error) == .final { throw error }
                 logger.log(
                     level: delays.pause > .seconds(2) ? .warning : .debug,
                     "acquiring the lease of \(run.message.label): \(error); trying again"

@@ -6,11 +6,14 @@ import Synchronization
 struct Classifier: Sendable {
     let keys: FlowKeys
     let rates: RateLimits
+    let servers: ServerNeeds
     let pool: WorkerPool
 
     /// Whether a run's task has a rule that may make it wait in a line.
     @inline(__always)
-    func applies(to run: TaskRun) -> Bool { run.holds?.rules.hasLine == true || rates.limit(of: run.known) != nil }
+    func applies(to run: TaskRun) -> Bool {
+        run.holds?.rules.hasLine == true || rates.limit(of: run.known) != nil || ServerNeeds.mayApply(to: run)
+    }
 
     /// The needs of a run's message, or nil if it needs only a slot of the worker.
     func needs(of run: TaskRun) async throws -> Result<Needs?, CostProblem> {
@@ -23,13 +26,15 @@ struct Classifier: Sendable {
         if fairKey != nil { pool.noteFairness(in: lane) }
         let limit = rules?.concurrency?.limit
         let waitsInWindow = self.waitsInWindow(line, of: lane)
+        // Other workers may keep a server busy, so only the line's first task is sure to start soon.
+        let ofServer = line.serverTurns == nil ? Int.max : 1
         let perSecond = waitsInWindow ? nil : rate.map(Self.maxStartsPerSecond)
         return try await keys.cost(of: run).map { cost in
             Needs(
                 line,
                 cost: cost,
                 limit: limit,
-                burst: min(limit ?? .max, perSecond ?? .max),
+                burst: min(limit ?? .max, perSecond ?? .max, ofServer),
                 weight: fairKey.flatMap { rules?.fair?.weight(of: $0) } ?? 1,
                 rank: rank(of: run),
                 waitsInWindow: waitsInWindow
@@ -40,6 +45,8 @@ struct Classifier: Sendable {
     /// Whether a line's messages keep their places in the prefetch window, because they are never parked.
     private func waitsInWindow(_ line: FlowLine, of lane: Lane) -> Bool {
         if !pool.mayMove, case .rate(_, isDue: false) = line { return true }
+        // Without a store, no other worker would find a server's line.
+        if line.serverTurns != nil, !servers.isShared { return true }
         return lane.waitsInWindow(line)
     }
 
@@ -50,6 +57,12 @@ struct Classifier: Sendable {
     }
 
     private func line(of run: TaskRun, rate: RateLimits.Limit?) async throws -> FlowLine? {
+        if let service = await servers.service(of: run) {
+            let rules = run.holds?.rules ?? FlowRules(TaskOptions(), nil)
+            var line = try await keys.keyedLine(of: run, rules, hasRateLimit: rate != nil)
+            line.server = service
+            return .keyed(line)
+        }
         if let rules = run.holds?.rules, rules.isKeyed {
             let line = try await keys.keyedLine(of: run, rules, hasRateLimit: rate != nil)
             let waitsForFairness = line.fair != nil && run.delivery.lane.isShared

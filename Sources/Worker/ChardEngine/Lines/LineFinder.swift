@@ -52,11 +52,13 @@ final class LineFinder: EngineComponent {
 
     let resources: EngineResources
     private let lines: WaitingLines
+    private let purge: ReadAheadPurge
     private let state = Mutex(State())
 
     init(_ resources: EngineResources, _ lines: WaitingLines) {
         self.resources = resources
         self.lines = lines
+        purge = ReadAheadPurge(resources)
     }
 
     private var flow: FlowState { lines.permits.flow }
@@ -67,6 +69,7 @@ final class LineFinder: EngineComponent {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
         if let store = flow.store {
             try await pollStore(store, for: lanes)
+            try await purge.check()
         } else {
             try await pollIndex(for: lanes)
         }
@@ -102,10 +105,10 @@ final class LineFinder: EngineComponent {
     }
 
     /// Passes a line with parked messages to the scheduler. A partition's messages are returned to its queue instead.
-    private func report(_ line: FlowLine, parkedIn holdingQueue: Int, of lane: Lane) {
+    private func report(_ line: FlowLine, parkedIn holdingQueue: Int, of lane: Lane, askedAt: MonotonicTime? = nil) {
         guard !lane.isPartition else { return PartitionLines(resources, flow).returnIfOpen(line, holdingQueue, lane) }
         let key = LineKey(lane: lane.index, line: line)
-        pool.runners.send(.found(key, holdingQueue: holdingQueue, lines.facts(of: lane)))
+        pool.runners.send(.found(key, holdingQueue: holdingQueue, lines.facts(of: lane), askedAt: askedAt))
     }
 
     // MARK: With Redis
@@ -150,12 +153,13 @@ final class LineFinder: EngineComponent {
     private func scan(_ lane: Lane, in store: any HoldStore) async throws {
         guard pool.runners.read({ $0.dispatch.turns(lane: lane.index) }) < Self.pageSize else { return }
         var cursor = state.withLock { $0.cursors[lane.index] ?? 0 }
+        let askedAt = clock.now
         let page = try await store.lines(of: lane.queue.name, from: &cursor, count: Self.pageSize)
         state.withLock { state in
             state.cursors[lane.index] = cursor
             if !page.isEmpty { state.lastLines[lane.index] = clock.now }
         }
-        for (line, holdingQueue) in page { report(line, parkedIn: holdingQueue, of: lane) }
+        for (line, holdingQueue) in page { report(line, parkedIn: holdingQueue, of: lane, askedAt: askedAt) }
     }
 
     /// Reopens the closed holding queues that have messages. A fetched message can return to its holding queue after
@@ -163,11 +167,14 @@ final class LineFinder: EngineComponent {
     private func reopenClosedHoldingQueues(of lane: Lane, in store: any HoldStore) async throws {
         guard beginSearchIfDue(of: lane) else { return }
         let queue = lane.queue.name
+        let askedAt = clock.now
         guard let closed = try await store.closedHoldingQueues(of: queue), !closed.isEmpty else { return }
 
         clock.spawn { [self] in
             do {
                 for number in closed where try await flow.hasMessages(inHoldingQueue: number, of: queue) {
+                    let stray = LineKey(lane: lane.index, line: .stray(number))
+                    if pool.runners.read({ $0.wasReassigned(number, from: stray, since: askedAt) }) { continue }
                     try await store.parked(in: number, .stray(number), of: queue, isHeld: false)
                 }
             } catch {

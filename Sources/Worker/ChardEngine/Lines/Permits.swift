@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardHTTP
 import ChardIO
 import Synchronization
 
@@ -15,10 +16,11 @@ struct Permit: Sendable {
     var token: RateLimits.Limit?
     var budget: Budget?
     var slot: Holds.Slot?
+    var server: CallTurn?
 }
 
-/// Acquires and returns permits under the current rules. A permit has a token of the rate limit, a charge to the
-/// throttle and a concurrency slot, as far as its line needs them.
+/// Acquires and returns permits under the current rules. A permit has a server's turn, a token of the rate limit, a
+/// charge to the throttle and a concurrency slot, as far as its line needs them.
 struct Permits: Sendable {
     typealias Refusal = Scheduler.Refusal
 
@@ -30,6 +32,7 @@ struct Permits: Sendable {
 
     let flow: FlowState
     let rates: RateLimits
+    let servers: ServerNeeds
     let runners: RunnerPool
     let broker: ConsumerHandle
     let troubles: FailureTracker
@@ -147,6 +150,7 @@ struct Permits: Sendable {
         if let slot = permit.slot { release(slot, in: lane) }
         if let budget = permit.budget { refund(budget) }
         if let token = permit.token { refund(token) }
+        permit.server?.end()
     }
 
     /// Releases a concurrency slot. Call it only once for each slot, because the slot may pass to another task.
@@ -174,17 +178,6 @@ struct Permits: Sendable {
         broker.inBackground(clock) {
             await rates.refundInCluster(token)
             runners.send(.refunded(.rate(task: token.task)))
-        }
-    }
-}
-
-extension FlowLine {
-    /// The task whose rules apply to the line.
-    fileprivate var task: String? {
-        switch self {
-        case .limit(let task, _), .rate(let task, _): task
-        case .keyed(let line): line.task
-        case .pause, .stray: nil
         }
     }
 }

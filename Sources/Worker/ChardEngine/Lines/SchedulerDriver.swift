@@ -7,6 +7,7 @@ final class SchedulerDriver: Sendable {
     private let intake: Intake
     private let screening: Screening
     private let parking: Parking
+    private let turnQueues: TurnQueueMover
     private let timer = Mutex<Task<Void, Never>?>(nil)
     private let hasWarnedOfFullWindow = Atomic(false)
 
@@ -14,6 +15,7 @@ final class SchedulerDriver: Sendable {
         self.intake = intake
         self.screening = screening
         self.parking = parking
+        turnQueues = TurnQueueMover(intake)
     }
 
     deinit { timer.withLock { $0?.cancel() } }
@@ -34,7 +36,15 @@ final class SchedulerDriver: Sendable {
             Task(executorPreference: pool.runners) { [screening] in await screening.run() }
         case .turnAway(let entry, let queueIndex):
             broker.inBackground(clock) { [intake] in await intake.handleWithoutSlot(entry, lane: queueIndex) }
+        case .delaysEnded(let messages, let queueIndex):
+            let lane = pool.lanes[queueIndex]
+            turnQueues.move(messages.filter(\.goesToTurnQueue).map(\.entry), lane: queueIndex)
+            intake.parts.verdicts.postponement.forget(messages, in: lane)
+            // In a held-up queue, a message could wait for hours behind tasks with leases, so it is requeued.
+            if pool.isHeldUp(lane) { broker.submit(.adjust(lane)) }
         case .park(let entries, let key): parking.park(entries, in: key)
+        case .reserve(let key): broker.inBackground(clock) { [parking] in await parking.reserve(for: key) }
+        case .promote(let entries, let key): parking.park(entries, in: key, isPromotion: true)
         case .requeue(let entries, let queueIndex):
             for entry in entries { broker.giveBack(Delivery(entry, lane: pool.lanes[queueIndex])) }
         case .fetchAhead(let fetch):
@@ -53,6 +63,7 @@ final class SchedulerDriver: Sendable {
         case .changeHeld(let count, let inWindow, let queueIndex):
             pool.heldCount.add(count, ordering: .relaxed)
             pool.lanes[queueIndex].rateLimitedCount.add(inWindow, ordering: .relaxed)
+            pool.changeLimitedCount(by: count - inWindow, in: pool.lanes[queueIndex])
             if inWindow > 0 { noteWaitInWindow(of: pool.lanes[queueIndex]) }
         case .wake(let time): setTimer(to: time)
         }
@@ -93,10 +104,12 @@ final class SchedulerDriver: Sendable {
     /// Closes an empty line in the store, and opens it again if its holding queue has messages after all.
     private func close(_ key: LineKey, holdingQueue: Int, isShared: Bool) async {
         let queue = pool.lanes[key.lane].queue.name
+        let start = clock.now
         do {
             // A message may have arrived just before the line was closed. A later message opens the line again itself.
             guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared else { return }
             guard try await flow.hasMessages(inHoldingQueue: holdingQueue, of: queue) else { return }
+            if pool.runners.read({ $0.wasReassigned(holdingQueue, from: key, since: start) }) { return }
             try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: false)
         } catch {
             lines.permits.troubles.note("closing a holding queue", error, isBypassed: true)

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardHTTP
 import ChardIO
 import Synchronization
 
@@ -42,7 +43,10 @@ struct WaitingLines: Sendable {
             switch step {
             case .acquire(let request):
                 permit.slot = request.spare
-                let refusal = await permits.acquire(request, &permit, in: lane)
+                // A server's turn comes first, because the other parts would age while the line waits for it.
+                var refusal = await permits.servers.acquire(for: turn, since: request.since, &permit, in: lane)
+                if refusal == nil, permit.server != nil, !isServed(lane) { refusal = .retry(after: .zero) }
+                if refusal == nil { refusal = await permits.acquire(request, &permit, in: lane) }
                 if let refusal {
                     next = runners.send(.refused(request, refusal))
                 } else {
@@ -51,8 +55,10 @@ struct WaitingLines: Sendable {
             case .fetch(let fetch):
                 next = runners.send(.fetched(fetch, await result(of: fetch)))
             case .start(var entry, let isFetched):
+                let serverTurn = permit.server.take()
                 let state = Turn.State(permit: permit, isFetched: isFetched, start: clock.now)
                 turn.state.withLock { $0 = state }
+                if let serverTurn { permits.servers.reserve(serverTurn, in: turn) }
                 entry.turn = turn
                 return entry
             }
@@ -84,6 +90,11 @@ struct WaitingLines: Sendable {
         case .message(var entry):
             entry.message = try? pool.context.decode(Delivery(entry, lane: lane))
             if let id = entry.message?.id { listing.remove(id) }
+            if var message = OverflowMessage(entry, from: fetch.key.line) {
+                let key = LineKey(lane: lane.index, line: message.line)
+                message.weight = entry.message.flatMap { weight(of: key, task: $0.task) }
+                return .overflow(message)
+            }
             let line = entry.message?.header(ParkedMessage.lineHeader)?.stringValue
             guard line == fetch.key.line.text else { return .message(entry, isOfOtherLine: true) }
             return .message(entry, weight: entry.message.flatMap { weight(of: fetch.key, task: $0.task) })
@@ -102,6 +113,7 @@ struct WaitingLines: Sendable {
     /// Reports that a turn's message has left its slot.
     func finish(_ turn: Turn) {
         releaseUnused(turn)
+        turn.takeServerTurn()?.end()
         let (wasFetched, start) = turn.state.withLock { ($0.isFetched, $0.start) }
         let time = Duration.nanoseconds(clock.now.nanoseconds(since: start))
         pool.runners.send(.finished(turn.key, wasFetched: wasFetched, after: time))

@@ -112,15 +112,15 @@ struct ClaimSettlement: WorkerComponent {
 
     /// The keys under which a waiting message may have a claim: the one that this worker computes, and its producer's.
     private func carriedKeys(of run: TaskRun) async throws -> [String] {
-        let own = try await keys.claim(of: run)
+        let own = try await unlessFinal { try await keys.claim(of: run) }
         let sent = FlowKeys.producersClaim(of: run.message)
         return [own, sent == own ? nil : sent].compactMap(\.self)
     }
 
     /// Removes a task from its debounce burst, and passes its followers to the task that runs instead.
     private func leaveBurst(of run: TaskRun) async throws {
-        guard run.message.retries == 0, let member = DebounceGate.membership(of: run.message) else { return }
-        guard let key = try await keys.burst(of: run) else { return }
+        guard run.message.retries == 0, let member = DebounceGate.membership(of: run) else { return }
+        guard let key = try await unlessFinal({ try await keys.burst(of: run) }) else { return }
         guard let successor = try await store.leaveBurst(key, member: member.name) else { return }
         try await followers.handOver(from: run, to: BurstMember.taskID(of: successor))
     }

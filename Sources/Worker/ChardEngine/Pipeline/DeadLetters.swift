@@ -4,6 +4,12 @@ import ChardIO
 
 /// Moves messages to dead-letter queues, with headers that say why and where they failed.
 struct DeadLetters: EngineComponent {
+    /// The broker will never accept a dead letter as it is. The message must not be dropped, so it waits for an operator.
+    private struct Refused: ErrorWithRemedy, CustomStringConvertible {
+        let description: String
+        var remedy: String? { "change the broker's limit or the dead-letter queue, so that it accepts the message" }
+    }
+
     /// The longest error text, in characters, that a dead letter's header holds.
     private static let maxErrorLength = 2000
 
@@ -12,8 +18,12 @@ struct DeadLetters: EngineComponent {
     /// Moves a message to its queue's dead-letter queue. Returns false if the message was requeued meanwhile.
     func move(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String, isOnlyCopy: Bool) async -> Bool {
         let queue = delivery.lane.queue.deadLetterQueue
-        return await retrier.untilDone(delivery, isOnlyCopy, "moving a message to \(queue)") {
-            try await publish(delivery, reason, text)
+        return await retrier.untilDone(delivery, isOnlyCopy, "moving a message to \(queue)", publishes: true) {
+            do {
+                try await publish(delivery, reason, text)
+            } catch {
+                throw ErrorKind(error) == .final ? Refused(description: "\(error)") : error
+            }
         }
     }
 

@@ -41,6 +41,7 @@ extension Delivery {
         // checked.
         if !isFromDelayQueue { try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey)) }
         copy.cause = frame.moveCause
+        copy.waitsForRoom = false
         return copy
     }
 }
@@ -53,7 +54,12 @@ extension TaskRun {
         token: MessageToken?,
         mayExpire: Bool
     ) throws -> BrokerMessage {
-        let claim: MessageToken.Claim = state.withLock(\.passed.hasClaimedToken) ? .made : .notMade
+        let passed = state.withLock(\.passed)
+        // An earlier copy may arrive without a mark, so this one must be marked as a repeat.
+        let unclaimed: MessageToken.Claim = passed.mayHaveCopy ? .notMadeAndUnmarked : .notMade
+        let claim = passed.hasClaimedToken ? .made : unclaimed
+        var headers = headers
+        if let membership = passed.membership { headers[DebounceGate.header] = membership.headerValue }
         return try delivery.copy(at: context, adding: headers, token: token, claim: claim, mayExpire: mayExpire)
     }
 }

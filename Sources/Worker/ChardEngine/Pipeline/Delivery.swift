@@ -35,6 +35,8 @@ package final class Delivery: Sendable {
     var contest: PriorityDispatch.Entry.Contest? { entry.contest }
     /// Whether monitors have been told that it is here.
     var isAnnounced: Bool { entry.isAnnounced }
+    /// See ``GateRecord/mayHaveCopy``.
+    var mayHaveCopy: Bool { entry.passed.mayHaveCopy }
     /// Its place in the order of its lane.
     var number: Int { entry.number }
     /// The one that it was fetched from.
@@ -58,6 +60,9 @@ package final class Delivery: Sendable {
         if let hold, !hold.isWaiting { return hold.isHeld }
         return lane.epoch.load(ordering: .relaxed) == epoch
     }
+
+    /// Whether other tasks may use its slot while it waits for a confirm. Partitions and leases depend on the slot.
+    var mayLendSlot: Bool { !lane.isPartition && hold == nil }
 
     /// Whether it came through the turn queue.
     var isTurn: Bool { lane.isTurn(batch, index) }

@@ -13,20 +13,20 @@ package enum Execution {
                 } else {
                     try await run.known.task.body(context)
                 }
-            if let throttled = run.requestedThrottle { return wait(after: throttled, run) }
+            // A body that has returned was not interrupted.
+            if let request = run.requestedWait { return outcome(of: request, run, stop: nil) }
             guard value.count < maxResultBytes else { return tooLarge(value.count, run) }
             return .succeeded(value)
         } catch {
-            return outcome(of: error, run)
+            return outcome(of: error, run, stop: run.state.withLock { $0.stop })
         }
     }
 
     /// Redis takes values of up to 512 MiB (`celery/backends/redis.py` checks the same).
     private static let maxResultBytes = 500 << 20
 
-    private static func outcome(of error: any Error, _ run: TaskRun) -> Outcome {
-        let stop = run.state.withLock { $0.stop }
-        switch run.requestedThrottle ?? error {
+    private static func outcome(of error: any Error, _ run: TaskRun, stop: TaskRun.Stop?) -> Outcome {
+        switch run.requestedWait ?? error {
         case _ where stop == .shutdown: return .interrupted
         case let crash as TaskCrashed: return .crashed(crash.reason)
         case let rejected as TaskRejected: return .rejected(rejected)

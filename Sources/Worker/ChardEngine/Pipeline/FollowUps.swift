@@ -69,24 +69,21 @@ final class FollowUps: EngineComponent {
     }
 
     /// Publishes the retry or the dead letter that a plan has.
-    ///
-    /// - Returns: False if the message was requeued meanwhile.
-    func publishRetryOrDeadLetter(_ plan: SettlementPlan, of run: TaskRun) async -> Bool {
+    func publishRetryOrDeadLetter(_ plan: SettlementPlan, of run: TaskRun) async -> Retrier.End {
         // After an early acknowledgement, only this worker has the message.
         let isOnlyCopy = plan.answer == .none
         switch plan.publication {
-        case .none, .canvas: return true
+        case .none, .canvas: return .done
         case .deadLetter(let reason, let text):
-            return await pool.runners.uncancelled {
+            let isMoved = await pool.runners.uncancelled {
                 await DeadLetters(resources: self.resources).move(run.delivery, reason, text, isOnlyCopy: isOnlyCopy)
             }
+            return isMoved ? .done : .requeued
         case .retry(let delay):
             return await pool.runners.uncancelled {
-                guard await self.postponement.sendRetry(of: run, after: delay, isOnlyCopy: isOnlyCopy) else {
-                    return false
-                }
-                await self.starts.markRetried(run)
-                return true
+                let end = await self.postponement.sendRetry(of: run, after: delay, isOnlyCopy: isOnlyCopy)
+                if case .done = end { await self.starts.markRetried(run) }
+                return end
             }
         }
     }

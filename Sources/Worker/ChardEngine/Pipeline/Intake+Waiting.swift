@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import OrderedCollections
 import Synchronization
 
 /// Handles messages while they have no slot: when they arrive, are requeued, or are moved to wait elsewhere.
@@ -10,30 +11,54 @@ extension Intake {
     ///   - without: The indices of the queues whose deliveries are skipped.
     ///   - except: The indices of single deliveries that are skipped.
     package func receive(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = []) {
+        let batch = parts.pool.unmoved.counting(batch)
         var except = except
-        for (index, frame) in batch.deliveries.enumerated() where frame.origin != .queue && frame.origin != .due {
+        var delayed: OrderedDictionary<Int, [DelayedMessage]> = [:]
+        for (index, frame) in batch.deliveries.enumerated() {
             guard let queueIndex = Lane.index(ofChannel: frame.channel), queueIndex < lanes.count else { continue }
-            let epoch = lanes[queueIndex].epoch.load(ordering: .relaxed)
+            let lane = lanes[queueIndex]
+            guard frame.origin != .queue || lane.isTurn(batch, index) else { continue }
+
+            let epoch = lane.epoch.load(ordering: .relaxed)
             let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: clock.now)
             let isSkipped = without.contains(queueIndex) || except.contains(index)
             if case .fetch(let id) = frame.origin {
                 guard parts.broker.fetches.answer(id, isSkipped ? .unavailable : .message(entry)) else { continue }
-            } else if !isSkipped {
+            } else if isSkipped {
+                continue
+            } else if lane.isShared, let eta = nearETA(of: entry) {
+                delayed[queueIndex, default: []].append(DelayedMessage(entry, dueAt: eta))
+            } else if frame.origin == .delayQueue {
                 parts.broker.inBackground(clock) { await self.passOnDelayed(entry, lane: queueIndex) }
+            } else {
+                continue
             }
             except.insert(index)
         }
 
+        for (queueIndex, messages) in delayed { parts.verdicts.postponement.hold(messages, in: lanes[queueIndex]) }
         parts.pool.runners.push(batch, lanes: lanes, without: without, except: except, at: clock.now)
     }
 
-    /// Removes the messages that have not started, of one queue or of all. The caller requeues them, unless the broker
-    /// has done so.
-    package func removeWaiting(lane queueIndex: Int?) -> [Delivery] {
-        parts.verdicts.postponement.waits.endObsolete()
-        return parts.pool.runners.removeWaiting(lane: queueIndex, isAll: true).map {
-            Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
+    /// The ETA of a message that the broker has delayed, unless it needs another delay there. Only that header is read,
+    /// so that the message gets its position at once.
+    private func nearETA(of entry: PriorityDispatch.Entry) -> Timestamp? {
+        let properties = Array(entry.batch.bytes[entry.batch.deliveries[entry.index].properties])
+        guard let eta = RawHeaders(ofProperties: properties).text("eta").flatMap(Timestamp.init(iso:)) else {
+            return nil
         }
+        return Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime) <= Celery.holdLimit ? eta : nil
+    }
+
+    /// Removes the messages that have not started, of one queue or of all. The caller requeues them, unless the broker
+    /// has done so. Delayed messages stay for as long as they can start here.
+    package func removeWaiting(lane queueIndex: Int?) -> [Delivery] {
+        let lanes = queueIndex.map { [parts.pool.lanes[$0]] } ?? parts.pool.lanes.all
+        let delayed = lanes.flatMap(parts.verdicts.postponement.removeObsolete)
+        return delayed
+            + parts.pool.runners.removeWaiting(lane: queueIndex, isAll: true).map {
+                Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
+            }
     }
 
     /// The run of a message that has no slot. Nil if the message cannot be decoded, or names no task of this worker.
@@ -116,6 +141,31 @@ extension Intake {
         if case .wait(.until(let eta)) = parts.gates.admission.check(run) {
             return await parts.verdicts.handle(run, .wait(.until(eta)))
         }
-        await parts.verdicts.postponement.passOn(run)
+        let now = Timestamp(microsecondsSince1970: clock.wallTime)
+        parts.verdicts.postponement.hold([DelayedMessage(entry, dueAt: now)], in: run.delivery.lane)
+    }
+
+    /// Moves due messages to the turn queue, in their order. One that is not moved starts here, unless it is from a
+    /// delay queue. That one is requeued, and the broker then moves it to its own queue.
+    func passOn(_ entries: [PriorityDispatch.Entry], lane queueIndex: Int) async {
+        let lane = parts.pool.lanes[queueIndex]
+        var runs: [TaskRun] = []
+        for entry in entries {
+            if let run = slotlessRun(of: entry, lane: queueIndex) {
+                runs.append(run)
+            } else {
+                parts.broker.giveBack(Delivery(entry, lane: lane))
+            }
+        }
+
+        // After `cancel_consumer`, the turn queue may have no consumer left.
+        if lane.isConsumed.load(ordering: .relaxed) { runs = await parts.mover.move(runs, toTurnQueue: true) }
+        for run in runs {
+            if run.delivery.frame.origin == .delayQueue {
+                parts.broker.giveBack(run.delivery)
+            } else {
+                reschedule([run])
+            }
+        }
     }
 }

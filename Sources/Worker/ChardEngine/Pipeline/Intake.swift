@@ -8,8 +8,6 @@ import Synchronization
 /// A message passes the gates, runs and is settled, or a gate's verdict sends it to `VerdictHandler`. Both ways end in
 /// `HoldReleaser.release`.
 package final class Intake: WorkerComponent {
-    /// How long a message waits after a gate has thrown.
-    private static let gateRetryDelay = Duration.milliseconds(500)
     /// How many messages one call of `announceWaiting` handles. The runners are blocked during that call.
     private static let maxAnnouncements = 200
 
@@ -96,14 +94,16 @@ package final class Intake: WorkerComponent {
     /// Handles a line's turn that has got a slot. If the line can move, its first message runs in that slot.
     @inline(never)
     private func handleTurn(_ request: PriorityDispatch.Entry, lane queueIndex: Int, in task: RunnerTask) async {
-        if let turn = request.turn, var entry = await parts.lines.answer(turn) {
-            entry.contest = request.contest
-            if let start = request.contest?.start {
-                entry.contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start))
-            }
+        var first: PriorityDispatch.Entry?
+        if let turn = request.turn { first = await parts.lines.answer(turn) }
+        var contest = request.contest
+        if let start = contest?.start { contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start)) }
+
+        if var entry = first {
+            entry.contest = contest
             return await handleEntry(entry, lane: queueIndex, in: task)
         }
-        if let contest = request.contest { parts.pool.runners.charge(contest, lane: queueIndex) }
+        if let contest { parts.pool.runners.charge(contest, lane: queueIndex) }
         parts.pool.runners.finished(lane: queueIndex)
     }
 
@@ -141,16 +141,14 @@ package final class Intake: WorkerComponent {
         return true
     }
 
-    /// Applies gates in order, and returns the first verdict that is not `pass`. If a gate throws, the message is
-    /// checked again shortly.
+    /// Applies gates in order, and returns the first verdict that is not `pass`.
     func check(_ run: TaskRun, against gates: [any Gate]) async -> Verdict {
         for gate in gates where gate.applies(to: run) {
             do {
                 let verdict = try await gate.check(run)
                 guard case .pass = verdict else { return verdict }
             } catch {
-                celery.troubles.note("checking whether \(run.message.label) can start", error)
-                return .wait(.here(Self.gateRetryDelay))
+                return Verdict(after: error, checking: run, celery.troubles)
             }
         }
         return .pass

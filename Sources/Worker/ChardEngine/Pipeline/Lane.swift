@@ -54,6 +54,8 @@ package final class Lane: Sendable {
     let hasLines = Atomic<Bool>(false)
     /// Whether this worker has put one of its messages into a delay queue.
     package let hasDelays = Atomic<Bool>(false)
+    /// Whether its delay queue was consumed on this channel, so that due messages arrive through its turn queue.
+    let consumesDelays = Atomic<Bool>(false)
     /// Whether a task with fairness has come through it.
     let isFair = Atomic<Bool>(false)
     /// Whether its backlog may be parked for that.
@@ -127,7 +129,8 @@ package final class Lane: Sendable {
             isLeased: rules.isLeased,
             asyncPlaces: table.asyncPlaces,
             kept: kept.load(ordering: .relaxed),
-            narrowWindow: narrowWindow.load(ordering: .relaxed)
+            narrowWindow: narrowWindow.load(ordering: .relaxed),
+            readAhead: readsAhead.load(ordering: .relaxed) ? WorkerPool.readAheadCount : 0
         )
     }
 

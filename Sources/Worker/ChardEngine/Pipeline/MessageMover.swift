@@ -33,6 +33,7 @@ struct MessageMover: EngineComponent {
     /// - Parameter runs: Runs of one queue, in order.
     /// - Returns: The runs that were not moved, whose messages still belong to this worker.
     func move(_ runs: [TaskRun], toTurnQueue: Bool) async -> [TaskRun] {
+        guard !pool.alarm.isActive else { return runs }
         var pending: [Move] = []
         var unmoved: [TaskRun] = []
         for (run, token) in zip(runs, await resources.tokens.tokens(ofMoved: runs)) where run.delivery.isCurrent {
@@ -47,32 +48,47 @@ struct MessageMover: EngineComponent {
     }
 
     /// Returns the runs whose copies were rejected or not sent.
-    private func publishUntilConfirmed(_ moves: [Move], toTurnQueue: Bool) async -> [TaskRun] {
+    ///
+    /// - Parameter isRepeat: Whether the copies have been sent before.
+    private func publishUntilConfirmed(_ moves: [Move], toTurnQueue: Bool, isRepeat: Bool = false) async -> [TaskRun] {
         var pending = moves
         var unmoved: [TaskRun] = []
         var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
-        var isFirstAttempt = true
+        var isFirstAttempt = !isRepeat
         while let lane = pending.first?.run.delivery.lane {
             let result = await publishOnce(pending, in: lane, toTurnQueue: toTurnQueue)
             unmoved += result.unsent
             if let error = result.failures.values.first { troubles.note("moving tasks", error, isBypassed: true) }
 
-            // Only a rejected first attempt proves that no copy has arrived, so all other failures are retried.
             var retries: [Move] = []
             for (index, move) in pending.enumerated() {
                 guard let error = result.failures[index] else { continue }
-                if isFirstAttempt, error.isRefusal || error.kind == .rejected {
+                if mayStay(move, after: error, isFirstAttempt: isFirstAttempt) {
                     unmoved.append(move.run)
                 } else {
                     retries.append((move.run, move.copy.repeated))
                 }
             }
 
+            if !isRepeat, !retries.isEmpty, pool.alarm.isActive {
+                finishBlockedMove(of: retries.count, in: lane) { [retries] in
+                    let rest = await publishUntilConfirmed(retries, toTurnQueue: toTurnQueue, isRepeat: true)
+                    for run in rest { broker.giveBack(run.delivery) }
+                }
+                break
+            }
             if !retries.isEmpty { await backoff.sleep(clock) }
             pending = retries.filter { $0.run.delivery.isCurrent }
             isFirstAttempt = false
         }
         return unmoved
+    }
+
+    /// Whether a message may stay in this worker after its copy has failed. After most failures, the copy may have
+    /// arrived.
+    private func mayStay(_ move: Move, after error: BrokerError, isFirstAttempt: Bool) -> Bool {
+        if isFirstAttempt, error.isRefusal || error.kind == .rejected { return true }
+        return resources.tokens.takeBack(move.run, from: move.copy, after: error, isFirstAttempt: isFirstAttempt)
     }
 
     /// Returns nil if the message cannot be copied.
@@ -119,6 +135,18 @@ struct MessageMover: EngineComponent {
             failures = await celery.publisher.failures(of: copies, timeout: configuration.broker.publishTimeout)
         }
         return Dictionary(failures.map { ($0.index, $0.error) }) { first, _ in first }
+    }
+}
+
+extension EngineComponent {
+    /// Continues the move of messages that an alarm has blocked, and that cannot be taken back. They hold up neither
+    /// other messages nor a shutdown, so use it only if ``WorkerPool/mayMove``.
+    func finishBlockedMove(of count: Int, in lane: Lane, _ move: @escaping @Sendable () async -> Void) {
+        pool.changeUnmovedCount(by: count, in: lane)
+        broker.inBackground(clock) { [pool] in
+            await move()
+            pool.changeUnmovedCount(by: -count, in: lane)
+        }
     }
 }
 

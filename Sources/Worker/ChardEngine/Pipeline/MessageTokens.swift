@@ -14,6 +14,7 @@ final class MessageTokens: WorkerComponent {
     private static let forgetRetryDelay = Duration.milliseconds(250)
     /// How often a recent name is looked up again.
     private static let namePollInterval = Duration.milliseconds(50)
+    private static let claimRenewalInterval = Duration.seconds(2)
 
     let context: WorkerContext
     /// Whether workers must find duplicates, because the broker does not.
@@ -23,6 +24,8 @@ final class MessageTokens: WorkerComponent {
     private let local = Mutex(TokenTable())
     /// When the shared store may be used again, in nanoseconds of the monotonic clock.
     private let sharedRetryTime = Atomic<Int64>(.min)
+    /// When the first move of the current alarm was abandoned with its copy on the way.
+    private let abandonedSince = Mutex<MonotonicTime?>(nil)
 
     init(_ context: WorkerContext) {
         self.context = context
@@ -33,7 +36,17 @@ final class MessageTokens: WorkerComponent {
     /// Claims the token of a run's message, and returns whether the run may start. False if the message is a duplicate.
     func claim(_ run: TaskRun) async -> Bool {
         guard let (claimant, key) = await claimant(run) else { return true }
-        return await withStore {
+        guard run.delivery.mayHaveCopy else { return await claim(claimant, of: key) }
+        // The name of the abandoned move must last until this run's acknowledgement, and no longer.
+        await assignNames(to: [run])
+        guard await claim(claimant, of: key) else { return false }
+        clock.spawn { await self.renewClaim(claimant, of: key) }
+        return true
+    }
+
+    @discardableResult
+    private func claim(_ claimant: MessageToken, of key: String) async -> Bool {
+        await withStore {
             try await $0.claim(claimant, of: key)
         } or: {
             $0.claim(claimant, of: key)
@@ -55,7 +68,7 @@ final class MessageTokens: WorkerComponent {
     private func claimant(_ run: TaskRun) async -> (token: MessageToken, key: String)? {
         if run.ownToken == nil, run.resendToken == nil { await restoreAssignedName(of: run) }
         guard var token = run.resendToken ?? token(of: run) else { return nil }
-        if run.isRepeat { token.isRepeat = true }
+        if run.isRepeat || run.delivery.mayHaveCopy { token.isRepeat = true }
         // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
         let message = run.message
         let attempt = "\(message.retries) \(message.replacedTaskNesting)"
@@ -87,6 +100,51 @@ final class MessageTokens: WorkerComponent {
 
     private func token(of run: TaskRun) -> MessageToken? {
         run.ownToken ?? run.state.withLock(\.passed.assignedName).map { MessageToken(assigning: $0) }
+    }
+
+    // MARK: Blocked moves
+
+    /// Abandons a move that an alarm has blocked, unless the task could then run twice.
+    ///
+    /// A copy that was sent may arrive when the alarm ends. The message then competes with it for the token.
+    ///
+    /// - Parameter isFirstAttempt: Whether no earlier attempt may have sent the copy.
+    /// - Returns: Whether the message may wait in memory again, with the run's ``GateRecord``.
+    func takeBack(_ run: TaskRun, from copy: BrokerMessage, after error: BrokerError, isFirstAttempt: Bool) -> Bool {
+        guard error.kind == .blocked, needsClaims else { return false }
+        if isFirstAttempt, error.wasNotSent { return true }
+        guard shared != nil, LeaseHeader(run.message) == nil, run.resendToken == nil, var own = token(of: run) else {
+            return false
+        }
+
+        // The copy of a message that may have started can take over its claim, so both would run.
+        own.isRepeat = true
+        let header = RawHeaders(ofProperties: copy.properties).text(TaskMessage.tokenHeader)
+        guard let rival = MessageToken(text: header), rival.name == own.name, rival.claiming(from: own) == nil else {
+            return false
+        }
+        run.state.withLock { $0.passed.mayHaveCopy = true }
+        abandonedSince.withLock { $0 = $0 ?? clock.now }
+        return true
+    }
+
+    /// Records that the broker has read the copies of all abandoned moves.
+    func alarmEnded() { abandonedSince.withLock { $0 = nil } }
+
+    /// Repeats a claim until the copy of an abandoned move has arrived, because the store keeps only the newest claims.
+    ///
+    /// That copy reaches the broker when the alarm ends. It is then delayed for at most as long as its message has
+    /// waited here.
+    private func renewClaim(_ claimant: MessageToken, of key: String) async {
+        guard let start = abandonedSince.withLock(\.self) else { return }
+        let maxDelay = Duration.nanoseconds(clock.now.nanoseconds(since: start))
+        let alarm = celery.brokerAlarm
+        var end = clock.now.advanced(by: maxDelay)
+        while alarm.isActive || clock.now < end {
+            guard (try? await clock.sleep(for: Self.claimRenewalInterval)) != nil else { return }
+            await claim(claimant, of: key)
+            if alarm.isActive { end = clock.now.advanced(by: maxDelay) }
+        }
     }
 
     // MARK: Assigned names

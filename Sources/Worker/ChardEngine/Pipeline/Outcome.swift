@@ -33,6 +33,8 @@ extension Outcome {
     var isSuccess: Bool { if case .succeeded = self { true } else { false } }
     var isCrash: Bool { if case .crashed = self { true } else { false } }
 
+    var resultSize: Int { if case .succeeded(let value) = self { value.count } else { 0 } }
+
     /// Nil unless the task is retried.
     var retryDelay: Duration? { if case .retry(let delay, _, _) = self { delay } else { nil } }
 

@@ -30,6 +30,7 @@ package final class Pipeline: EngineComponent {
     package let services: TaskServices
     package let screening: Screening
     package let prefetchWatch: PrefetchWatch
+    private let alarmWatch: AlarmWatch
 
     /// - Parameter embedding: The options of an engine that runs in memory, as in tests. Nil in a real worker.
     package init(
@@ -87,6 +88,7 @@ package final class Pipeline: EngineComponent {
         let driver = SchedulerDriver(intake, screening, Parking(resources, intake))
         resources.pool.runners.connect { driver.perform($0) }
         prefetchWatch = PrefetchWatch(resources.pool, resources.broker, intake)
+        alarmWatch = AlarmWatch(postponement)
         flow.followRules()
     }
 }

@@ -2,57 +2,95 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Retries failed requests to servers, with backoff.
+/// Retries failed requests to servers, with backoff. It never repeats a final error (see `ErrorKind`).
 struct Retrier: Sendable {
+    /// How a series of attempts has ended.
+    enum End: Sendable {
+        case done
+        /// The broker has requeued the message meanwhile.
+        case requeued
+        /// Another attempt would fail too.
+        case failed(any Error)
+    }
+
     /// How often `briefly` calls its body.
     private static let briefAttempts = 6
 
     let pool: WorkerPool
     let troubles: FailureTracker
 
-    /// Retries `body` until it succeeds.
+    /// Like `attempt`, for a step that the message can end without. A final error is logged, and the step is skipped.
     ///
-    /// An error that needs an operator may last for hours, so the message frees its slot meanwhile.
-    ///
-    /// - Parameters:
-    ///   - isOnlyCopy: Whether only this worker has the message, so that the attempts continue after a lost connection.
-    ///   - operation: What `body` does, for the log.
     /// - Returns: False if the broker has requeued the message meanwhile.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
         _ operation: String,
         hasSlot: Bool = true,
+        publishes: Bool = false,
         _ body: @Sendable () async throws -> Void
     ) async -> Bool {
-        await untilDone(delivery, isOnlyCopy, operation, hasSlot: hasSlot) { _ in try await body() }
+        await untilDone(delivery, isOnlyCopy, operation, hasSlot: hasSlot, publishes: publishes) { _ in
+            try await body()
+        }
     }
 
-    /// Retries `body` until it succeeds, and passes it whether an earlier attempt has failed.
+    /// The same, but passes `body` whether an earlier attempt has failed.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
         _ operation: String,
         hasSlot: Bool = true,
+        publishes: Bool = false,
         _ body: @Sendable (_ isRepeat: Bool) async throws -> Void
     ) async -> Bool {
+        switch await attempt(delivery, isOnlyCopy, operation, hasSlot: hasSlot, publishes: publishes, body) {
+        case .done: return true
+        case .requeued: return false
+        case .failed(let error):
+            troubles.noteFinal(operation, error)
+            return true
+        }
+    }
+
+    /// Retries `body` until it succeeds or throws a final error, and passes it whether an earlier attempt has failed.
+    ///
+    /// An error that needs an operator may last for hours, so the message frees its slot meanwhile.
+    ///
+    /// - Parameters:
+    ///   - isOnlyCopy: Whether only this worker has the message, so that the attempts continue after a lost connection.
+    ///   - operation: What `body` does, for the log.
+    ///   - publishes: Whether `body` waits for a confirm, so that an alarm of the broker frees the slot at once.
+    func attempt(
+        _ delivery: Delivery,
+        _ isOnlyCopy: Bool,
+        _ operation: String,
+        hasSlot: Bool = true,
+        publishes: Bool = false,
+        _ body: @Sendable (_ isRepeat: Bool) async throws -> Void
+    ) async -> End {
         var backoff = Backoff(from: .milliseconds(200), to: .seconds(10))
         var isRepeat = false
-        var isSlotLent = false
-        defer { if isSlotLent { reclaimSlot(of: delivery) } }
+        let loan = SlotLoan(of: delivery, hasSlot: hasSlot, in: pool)
+        // A kill loses what only this worker has, so such messages must not pile up.
+        let lendsInAlarm = publishes && delivery.mayLendSlot && !isOnlyCopy
+        let observer = lendsInAlarm ? pool.alarm.addObserver { if $0 { loan.begin() } } : nil
+        defer {
+            if let observer { pool.alarm.removeObserver(observer) }
+            loan.end()
+        }
         while true {
             do {
                 try await body(isRepeat)
-                return true
+                return .done
             } catch {
+                let kind = ErrorKind(error)
+                if kind == .final { return .failed(error) }
                 troubles.note(operation, error)
-                if hasSlot, delivery.hasSlot, !isSlotLent, ErrorKind(error).needsOperator {
-                    isSlotLent = true
-                    lendSlot(of: delivery)
-                }
+                if hasSlot, delivery.hasSlot, kind.needsOperator { loan.begin() }
             }
             isRepeat = true
-            guard delivery.isCurrent || isOnlyCopy else { return false }
+            guard delivery.isCurrent || isOnlyCopy else { return .requeued }
             await backoff.sleep(pool.clock)
         }
     }
@@ -69,21 +107,12 @@ struct Retrier: Sendable {
             do {
                 return try await body()
             } catch {
+                if ErrorKind(error) == .final { return troubles.noteFinal(operation, error) }
                 troubles.note(operation, error, isBypassed: true)
             }
             if stops() { return }
             await backoff.sleep(pool.clock)
         }
-    }
-
-    private func lendSlot(of delivery: Delivery) {
-        pool.runners.finished(lane: delivery.lane.index)
-        pool.changeKeptCount(by: 1, in: delivery.lane)
-    }
-
-    private func reclaimSlot(of delivery: Delivery) {
-        pool.runners.resumed(lane: delivery.lane.index)
-        pool.changeKeptCount(by: -1, in: delivery.lane)
     }
 }
 

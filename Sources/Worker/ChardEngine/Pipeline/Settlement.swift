@@ -39,6 +39,10 @@ package final class Settlement: EngineComponent {
     /// skipped.
     func carryOut(_ initialReport: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
         runs.takeBackSlot(of: run)
+        // During an alarm the result stays in memory, and so does the next step that carries it.
+        let size = 2 * initialReport.outcome.resultSize
+        let charge = pool.alarm.isActive ? UnmovedMessages.Charge(pool.unmoved, size: size) : nil
+        defer { withExtendedLifetime(charge) {} }
         if isCodeRunning { await runs.release.markStopping(run) }
         if let throttled = Throttled(initialReport.outcome) {
             await followUps.pauseThrottle(of: run, for: throttled.delay)
@@ -53,7 +57,14 @@ package final class Settlement: EngineComponent {
         default: break
         }
         reporter.ended(run, report)
-        guard await followUps.publishRetryOrDeadLetter(plan, of: run) else { return }
+        switch await followUps.publishRetryOrDeadLetter(plan, of: run) {
+        case .done: break
+        case .requeued: return
+        case .failed(let error):
+            // As in Celery, a task whose retry cannot be sent is rejected.
+            let rejection = TaskRejected("its retry cannot be sent: \(error)")
+            return await carryOut(RunReport(.rejected(rejection)), of: run, isCodeRunning: isCodeRunning)
+        }
 
         // The caller gets the state now. The remaining steps would let the next task start beside this one's code.
         let waitsForCode = isCodeRunning && run.unblocksNextTask(with: plan)

@@ -27,6 +27,8 @@ struct StartCounter: WorkerComponent {
 
     /// Counts a start of a redelivered message in a ``StartQueue``, and returns its number.
     func countAtBroker(_ run: TaskRun) async -> Int {
+        // Counting needs a message, and an extra run is better than a broker that is never drained.
+        guard !celery.brokerAlarm.isActive else { return 1 }
         let queue = StartQueue(run.identity)
         do throws(BrokerError) {
             let starts = try await declare(queue.name)
@@ -113,6 +115,8 @@ struct StartCounter: WorkerComponent {
     }
 
     private func add(to name: String) async throws(BrokerError) {
-        try await celery.publisher.publish([BrokerMessage(exchange: "", routingKey: name, properties: [], body: [])])
+        var message = BrokerMessage(exchange: "", routingKey: name, properties: [], body: [])
+        message.waitsForRoom = false
+        try await celery.publisher.publish([message])
     }
 }

@@ -39,9 +39,8 @@ struct VerdictHandler: EngineComponent {
             // `handleWithSlots` has put a partition's message, or a fetched one, back into its line.
             let isFetched = run.delivery.turn?.isFetched ?? false
             if !run.delivery.lane.isPartition, !isFetched { postponement.hold(run, for: time) }
-        case .inBroker(let time, let headers):
-            let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
-            await postponement.delayInBroker(run, adding: headers, for: time, isPrecise: true)
+        case .inBroker(let time):
+            await postponement.delayInBroker(run, adding: run.waitingHeaders(clock), for: time, isPrecise: true)
         case .until(let eta):
             if !run.delivery.isOrderedRetry { await postponement.postpone(run, until: eta) }
         case .inLine: break

@@ -18,7 +18,7 @@ package final class WorkerPool: WorkerComponent {
     /// How many messages may be held in memory for a queue whose prefetch is unlimited.
     private static let maxHeldWithoutWindow = 1000
     /// How many messages a queue with a fairness rule prefetches beyond its concurrency.
-    private static let readAheadCount = 4
+    static let readAheadCount = 4
 
     package let context: WorkerContext
     /// All queues, including those that are no longer consumed.
@@ -31,12 +31,11 @@ package final class WorkerPool: WorkerComponent {
     package let lentSlots = Atomic<Int>(0)
     /// How many messages wait in memory, until their time or in a line.
     package let heldCount = Atomic<Int>(0)
-    /// Whether a message may be replaced with a copy. See `Celery.movesSafely`.
+    /// Whether a message may ever be replaced with a copy. See `Celery.movesSafely`.
     let mayMove: Bool
-    /// The countdowns that wait in memory with a place of their own, by the queue's index.
-    private let countdowns = Mutex<[Int: HeldCountdowns]>([:])
-    /// Their number in all queues, which is cheaper to read.
-    let countdownCount = Atomic<Int>(0)
+    /// While it is active, no message is moved.
+    let alarm: BrokerAlarm
+    let unmoved: UnmovedMessages
     /// Celery's `worker_disable_prefetch`.
     private let disablesPrefetch: Bool
     /// How many Python tasks are running. They are counted only if `disablesPrefetch` is set.
@@ -55,6 +54,8 @@ package final class WorkerPool: WorkerComponent {
         let celery = context.celery
         let configuration = context.configuration
         mayMove = celery.movesSafely
+        alarm = celery.brokerAlarm
+        unmoved = UnmovedMessages(alarm: alarm, logger: context.logger)
         let lanes = configuration.consumedQueues.enumerated().map { index, queue in
             Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
@@ -233,7 +234,7 @@ package final class WorkerPool: WorkerComponent {
         guard let largestPrefetch = lanes.map({ Int($0.prefetch) - $0.keptPlaces }).max(), largestPrefetch > 0 else {
             return 0
         }
-        let held = countdowns.withLock { all in lanes.reduce(0) { $0 + (all[$1.index]?.count ?? 0) } }
+        let held = lanes.reduce(0) { $0 + unmoved.sharedPlaces(in: $1) }
         let limit = lanes.reduce(largestPrefetch) { $0 + $1.keptPlaces }
         // Like Celery, the worker lifts a limit that countdowns have raised beyond AMQP's largest.
         return held == 0 ? UInt16(clamping: limit) : UInt16(exactly: limit + held) ?? 0
@@ -242,39 +243,39 @@ package final class WorkerPool: WorkerComponent {
     /// Whether another countdown may wait in memory without keeping other messages out.
     func mayKeepCountdown(in lane: Lane) -> Bool {
         guard !lane.mayReplaceConsumer else { return true }
-        var held = countdowns.withLock { $0[lane.index] } ?? HeldCountdowns()
-        _ = held.add()
+        var held = unmoved.count(in: lane)
+        held.change(by: 1)
         return !held.crowds(prefetch: Int(lane.window), slots: lane.slots)
     }
 
-    /// Records that a countdown waits in memory, and must not keep other messages out.
-    func addCountdown(in lane: Lane) -> HeldCountdowns.Window {
-        let window = countdowns.withLock { $0[lane.index, default: HeldCountdowns()].add() }
-        countdownCount.add(1, ordering: .relaxed)
-        broker.submit(.adjust(lane))
-        return window
+    /// Changes the count of messages that wait in memory, and must not keep other messages out.
+    func changeUnmovedCount(by change: Int, in lane: Lane) {
+        guard change != 0 else { return }
+        unmoved.changeWaiting(by: change, in: lane)
+        if change > 0 || sharesPrefetch(lane) { broker.submit(.adjust(lane)) }
     }
 
-    func removeCountdown(from window: HeldCountdowns.Window, in lane: Lane) {
-        countdowns.withLock { $0[lane.index]?.remove(from: window) }
-        countdownCount.subtract(1, ordering: .relaxed)
-        if sharesPrefetch(lane) { broker.submit(.adjust(lane)) }
+    /// Changes the count of messages that wait in memory for a limit, until they start or are parked.
+    func changeLimitedCount(by change: Int, in lane: Lane) {
+        guard change != 0 else { return }
+        unmoved.changeLimited(by: change, in: lane)
+        if alarm.isActive, change > 0 || sharesPrefetch(lane) { broker.submit(.adjust(lane)) }
     }
 
-    /// Gives a queue a new consumer if countdowns crowd its window, and the worker has nothing else to start.
+    /// Gives a queue a new consumer if unmoved messages crowd its window, and the worker has nothing else to start.
     ///
     /// - Returns: Whether the window is still crowded.
-    func makeRoomBesideCountdowns(in lane: Lane) -> Bool {
+    func makeRoomBesideUnmoved(in lane: Lane) -> Bool {
         let prefetch = Int(lane.window)
-        let slots = lane.slots
-        let isCrowded = countdowns.withLock { $0[lane.index]?.crowds(prefetch: prefetch, slots: slots) ?? false }
-        guard isCrowded, lane.mayReplaceConsumer else { return false }
+        guard unmoved.count(in: lane).crowds(prefetch: prefetch, slots: lane.slots), lane.mayReplaceConsumer else {
+            return false
+        }
 
         // A new consumer gets a whole window, in addition to the messages that are here.
         let load = runners.load(lane: lane.index)
         let isFullOfRateLimited = lane.rateLimitedCount.load(ordering: .relaxed) >= prefetch
-        guard load.freeSlots > 0, load.waiting == 0, !isFullOfRateLimited else { return true }
-        countdowns.withLock { $0[lane.index]?.startWindow() }
+        guard load.freeSlots > 0, load.waiting == 0, !isFullOfRateLimited, unmoved.hasMemory else { return true }
+        unmoved.startWindow(in: lane)
         lane.generation.add(1, ordering: .relaxed)
         broker.submit(.adjust(lane))
         return false
@@ -339,7 +340,7 @@ package final class WorkerPool: WorkerComponent {
         if (before >= size) != (after >= size) { adjustAll() }
     }
 
-    private func adjustAll() { broker.submit(consumed.map { .adjust($0) }) }
+    func adjustAll() { broker.submit(consumed.map { .adjust($0) }) }
 
     /// Lets another task start while a run continues.
     func lendSlot(of lane: Lane) {

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardHTTP
 import Logging
 import Synchronization
 
@@ -8,6 +9,8 @@ extension ProcessPool {
     /// Time limits count from when a child takes it; waiting for one is bounded by the slots of its queue.
     func execute(_ run: TaskRun) async -> Outcome {
         run.pause()
+        // The child gets the turns for its calls itself.
+        run.delivery.turn?.takeServerTurn()?.end()
         let job = takeJobNumber()
         while true {
             switch await perform(run, job: job) {

@@ -152,7 +152,7 @@ final class PythonCalls: Sendable {
     /// limits.
     private func pauseForBackend(_ reason: String) {
         pauseTimeLimits()
-        let failure = PythonHelper.Failure(description: reason, isTransient: true, isOutage: true)
+        let failure = PythonHelper.Failure(description: reason, cause: .outage)
         context.services.celery.troubles.note(PythonFailureHandler.storing, failure)
     }
 
@@ -175,7 +175,7 @@ final class PythonCalls: Sendable {
 
         // A message with the task's own ID gets no token, because it must be sent again: the message that an earlier
         // run sent may have finished, and this run has replaced its state.
-        guard message.id != run.message.id else { return try await publisher.publish(message, of: run) }
+        guard message.id != run.message.id else { return try await publish(message, token: MessageToken()) }
 
         var initialTokens = state.withLock { $0.tokens }
         if initialTokens == nil { initialTokens = await publisher.resources.tokens.tokens(causedBy: run) }
@@ -184,16 +184,32 @@ final class PythonCalls: Sendable {
             defer { state.tokens = tokens }
             return tokens.next(id: message.id, task: message.task, retries: message.retries)
         }
-        return try await publisher.publish(message, of: run, token: token)
+        return try await publish(message, token: token)
     }
 
-    /// Starts publishing a message that the task's own code has sent.
-    private func send(_ call: CeleryValue, attachments: [[UInt8]]) {
-        let sends = state.withLock { state in
+    private func publish(_ message: PythonPublisher.Message, token: MessageToken) async throws -> CeleryValue {
+        let run = context.run
+        let unmoved = publisher.pool.unmoved
+        let publish: @Sendable () async throws -> CeleryValue = { [publisher] in
+            let charge = UnmovedMessages.Charge(unmoved, size: message.size)
+            defer { withExtendedLifetime(charge) {} }
+            return try await publisher.publish(message, of: run, token: token)
+        }
+        guard run.delivery.mayLendSlot, unmoved.hasMemory else { return try await publish() }
+        return try await sendsOfTask().publishContinuation(publish)
+    }
+
+    private func sendsOfTask() -> PythonSends {
+        state.withLock { state in
             let sends = state.sends ?? publisher.makeSends(for: context.run)
             state.sends = sends
             return sends
         }
+    }
+
+    /// Starts publishing a message that the task's own code has sent.
+    private func send(_ call: CeleryValue, attachments: [[UInt8]]) {
+        let sends = sendsOfTask()
         do {
             sends.add(try PythonPublisher.Message(CallFields(call), attachments: attachments))
         } catch {

@@ -53,12 +53,20 @@ struct PythonFailureHandler: EngineComponent {
             // The task may have been waiting for a child, so its early acknowledgement may not have been sent.
             if !acksLate { outbox.answer(run.delivery, .acknowledge) }
             request = self.request(forRevocation: reason, of: run)
+        case .rejected(let rejection) where !rejection.requeue: return await record(rejection, of: run)
         default: return RunReport(outcome)
         }
 
         request.arguments["late"] = .bool(acksLate)
         request.fallback = PythonJobResult(request.name == .revoked ? .revoked : .failed, text: request.name.rawValue)
         return await send(request, delivery: run.delivery, message: run.message, isOnlyCopy: !acksLate)?.report
+    }
+
+    /// Fails the task in the app, and has its message dead-lettered.
+    private func record(_ rejection: TaskRejected, of run: TaskRun) async -> RunReport? {
+        let failure = Outcome.failed(.reject(reason: rejection.reason, requeue: false), traceback: "")
+        guard await record(failure, of: run) != nil else { return nil }
+        return PythonJobResult(.rejected, answer: .reject, text: rejection.reason).report
     }
 
     private func request(forFailure exception: ExceptionRecord, of run: TaskRun) -> Request {
@@ -146,12 +154,12 @@ struct PythonFailureHandler: EngineComponent {
                     let result = try await host.request(request.name.rawValue, request.arguments, about: subject)
                     progress.withLock { $0.result = result }
                 } catch {
-                    if error.isOutage { throw error }
+                    if error.cause == .outage { throw error }
                     let attempts = progress.withLock { progress in
                         progress.attempts += 1
                         return progress.attempts
                     }
-                    if error.isTransient, attempts < Self.maxAttempts { throw error }
+                    if error.cause == .unknown, attempts < Self.maxAttempts { throw error }
                     logger.error("\(operation): \(error); its caller may not be notified")
                 }
             }

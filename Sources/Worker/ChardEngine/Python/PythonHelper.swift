@@ -9,11 +9,20 @@ import Synchronization
 package struct PythonHelper: Sendable {
     /// A request to the main process has failed.
     struct Failure: ErrorWithRemedy, CustomStringConvertible {
+        enum Cause {
+            /// The app's backend is known to be unavailable, so that waiting will help.
+            case outage
+            /// The app's backend has raised another error, or the main process has exited.
+            case unknown
+            case shutdown
+            /// The request itself, so that repeating it would not help.
+            case request
+        }
+
         let description: String
-        /// Whether the same request may succeed later.
-        let isTransient: Bool
-        /// Whether the app's backend is known to be unavailable, so that waiting will help.
-        var isOutage = false
+        let cause: Cause
+
+        var isPermanent: Bool { cause == .request }
 
         /// redis-py hides the server's message, so the denied key is unknown.
         var remedy: String? {
@@ -21,6 +30,9 @@ package struct PythonHelper: Sendable {
             return "the app's Redis user needs ~celery-* &celery-* after any prefix, see docs/security/permissions.md"
         }
     }
+
+    /// The limits of a reply. Arguments may be as deep as in a body, plus two levels for the envelope of a typed value.
+    private static let replyLimits = DecodingLimits(maxBodyBytes: .max, maxDepth: DecodingLimits().maxDepth + 2)
 
     package let pool: PythonPool
     let logger: Logger
@@ -42,8 +54,9 @@ package struct PythonHelper: Sendable {
         about message: PythonMessage? = nil
     ) async throws(Failure) -> PythonJobResult {
         let watchdog = Watchdog()
+        let body = message.flatMap { pool.poisonBodies.reason(for: $0) == nil ? $0.body : nil }
         let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
-            PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
+            PythonFrame.order(.request, job: number, body: body ?? []) { json in
                 JSONWriter.write([.string(name), .map(arguments), .null], into: &json)
                 // The message takes the place of the array's last element.
                 guard let message else { return }
@@ -58,11 +71,15 @@ package struct PythonHelper: Sendable {
 
         switch completion {
         case .reported(let result) where result.kind == .unstored:
-            throw Failure(description: result.text, isTransient: true, isOutage: result.answer == .requeue)
+            throw Failure(description: result.text, cause: result.answer == .requeue ? .outage : .unknown)
+        case .reported(let result) where result.kind == .undecodable:
+            if let message { pool.poisonBodies.add(message, reason: result.text) }
+            throw Failure(description: result.text, cause: .unknown)
         case .reported(let result): return result
         case .lost(let status):
-            throw Failure(description: "the app's main process exited with \(status)", isTransient: true)
-        case .withdrawn, .notAcknowledged: throw Failure(description: "the worker is shutting down", isTransient: false)
+            if let message { pool.poisonBodies.noteCrash(during: message, status: status) }
+            throw Failure(description: "the app's main process exited with \(status)", cause: .unknown)
+        case .withdrawn, .notAcknowledged: throw Failure(description: "the worker is shutting down", cause: .shutdown)
         }
     }
 
@@ -73,8 +90,10 @@ package struct PythonHelper: Sendable {
         about message: PythonMessage? = nil
     ) async throws -> CeleryValue {
         let reply = try await request(name, arguments, about: message)
-        guard reply.kind == .succeeded else { throw Failure(description: reply.text, isTransient: false) }
-        return try JSONParser.parse(reply.result)
+        guard reply.kind == .succeeded else {
+            throw Failure(description: reply.text, cause: reply.kind == .exited ? .shutdown : .request)
+        }
+        return try JSONParser.parse(reply.result, limits: Self.replyLimits)
     }
 
     /// Sends a request and only logs a failure.
@@ -115,7 +134,11 @@ package struct PythonHelper: Sendable {
             arguments = FlowArguments(args: values.args, kwargs: values.kwargs, parameters: task.parameters)
             arguments.isAlone = !message.body.continuesWorkflow
         } else {
-            let reply = try await value("arguments", about: PythonMessage(delivery, message))
+            let subject = PythonMessage(delivery, message)
+            if let reason = pool.poisonBodies.reason(for: subject) {
+                throw Failure(description: reason, cause: .request)
+            }
+            let reply = try await value("arguments", about: subject)
             let args = reply["args"]?.arrayValue ?? []
             let kwargs = reply["kwargs"]?.mapValue ?? [:]
             arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task.parameters)

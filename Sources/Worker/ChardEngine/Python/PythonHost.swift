@@ -39,5 +39,7 @@ enum PythonTaskExit: Sendable {
     case outOfMemory(String)
     /// Another worker has taken over the task's session.
     case takenOver(String)
+    /// The task has ended during an alarm, and the broker has then rejected its retry or next step.
+    case unsent(String)
     case notStarted
 }

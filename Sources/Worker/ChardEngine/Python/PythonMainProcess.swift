@@ -13,7 +13,7 @@ import Synchronization
 final class PythonMainProcess: Sendable {
     /// The points in the worker's life that the main process waits for.
     enum Order: UInt8 {
-        /// Start the bootsteps.
+        /// Start the bootsteps. The argument is `worker.max_body_size`.
         case start = 2
         /// The worker has requested the first children.
         case poolStarted
@@ -91,6 +91,9 @@ final class PythonMainProcess: Sendable {
     }
 
     func printStack() { notify(["name": "stack"]) }
+
+    /// Makes the current request fail if it is decoding a message.
+    func interruptDecoding() { notify(["name": "interrupt_decoding"]) }
 
     /// Queues a notice and signals the process to fetch it. The signal gets through even while the app's code runs.
     private func notify(_ notice: CeleryValue) {

@@ -80,7 +80,7 @@ extension PythonPool {
         state.nextStart = .now
         // During a shutdown, the new process only serves requests.
         if state.isDraining { main.stop() }
-        main.send(.start)
+        main.send(.start, UInt32(clamping: settings.maxBodySize))
         for role in PythonRole.allCases { startMissingChildren(of: role, in: &state) }
         main.send(.poolStarted)
         if let heartbeat = state.heartbeatMilliseconds { main.send(.connected, heartbeat) }
@@ -231,7 +231,8 @@ extension PythonPool {
         Task { [self] in await reloadApp() }
     }
 
-    /// Reports a request that has taken too long. The app's code may still finish, so it is not interrupted.
+    /// Reports a request that has taken too long. The app's code may still finish, so only the decoding of a
+    /// message is interrupted.
     func reportBlocked(since: MonotonicTime) {
         let main = state.withLock { state in
             state.blockedSince = since
@@ -239,6 +240,7 @@ extension PythonPool {
         }
         logger.warning("\(Self.blockedText(since: since)); its stack follows")
         main?.printStack()
+        main?.interruptDecoding()
     }
 
     /// Records that the request which `reportBlocked` has reported has ended.

@@ -72,6 +72,7 @@ package final class PythonPool: Sendable {
     let state: Mutex<State>
     /// Whether a process has reported that the app records its own span for each run.
     let isInstrumented = Atomic<Bool>(false)
+    let poisonBodies = PoisonBodies()
     private let lastJob = Atomic<UInt32>(0)
 
     /// Returns nil unless the worker runs a Python app.

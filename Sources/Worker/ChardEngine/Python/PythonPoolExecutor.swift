@@ -68,8 +68,9 @@ final class PythonPoolExecutor: PythonExecutor {
 
         let calls = job.endCalls()
         recordEnd(of: job, after: completion)
-        if let sends = calls?.sends, !sends.isDone, case .reported = completion {
-            await waitForConfirms(of: sends, after: taskRun)
+        if let sends = calls?.sends, case .reported = completion {
+            if !sends.isDone { await waitForConfirms(of: sends, after: taskRun) }
+            if let reason = sends.unsentContinuation { return .unsent(reason) }
         }
         return taskExit(of: job, after: completion, calls: calls)
     }
@@ -143,12 +144,12 @@ final class PythonPoolExecutor: PythonExecutor {
         defer { taskRun.resume(elapsed: elapsed) }
 
         let lane = taskRun.delivery.lane
-        let freesSlot = !lane.isPartition && taskRun.delivery.hold == nil
-        let keptCount = freesSlot && taskRun.known.rules.delivery == .atLeastOnce ? 1 : 0
+        let freesSlot = taskRun.delivery.mayLendSlot
+        let heldCount = freesSlot && taskRun.known.rules.delivery == .atLeastOnce ? 1 : 0
         if freesSlot, !taskRun.state.withLock(\.hasLentSlot) { services.runs.lendSlotUnlessSettled(of: taskRun) }
-        workerPool.changeKeptCount(by: keptCount, in: lane)
+        workerPool.changeUnmovedCount(by: heldCount, in: lane)
         await workerPool.runners.uncancelled { await sends.waitUntilDone() }
-        workerPool.changeKeptCount(by: -keptCount, in: lane)
+        workerPool.changeUnmovedCount(by: -heldCount, in: lane)
     }
 
     /// Undoes the count of `recordBeginning`. A lent slot is taken back when the run is settled.

@@ -16,6 +16,8 @@ final class PythonPublisher: EngineComponent {
         /// What Celery declares before it sends the message, as JSON.
         let declarations: String
 
+        var size: Int { message.properties.count + message.body.count }
+
         /// - Parameter attachments: The properties, as the app's transport encodes them, and the body.
         init(_ call: CallFields, attachments: [[UInt8]]) throws {
             guard attachments.count == 2 else { throw CallFields.Invalid(description: "the call has no message") }
@@ -53,18 +55,17 @@ final class PythonPublisher: EngineComponent {
     /// The JSON of the declarations that have been made.
     private let declared = Mutex<Set<String>>([])
     private let slowPublishes: SlowPublishWatch
-    let alarm = BrokerAlarm()
+    let alarm: BrokerAlarm
 
     init(_ resources: EngineResources) {
         self.resources = resources
+        alarm = resources.pool.alarm
         slowPublishes = SlowPublishWatch(clock: resources.context.clock, logger: resources.context.logger)
     }
 
     /// Returns the publisher of what a task's own code sends.
     func makeSends(for run: TaskRun) -> PythonSends {
-        // Not in `init`, because a worker that sends nothing needs no publisher.
-        celery.publisher.onBlocking { [alarm] in alarm.setActive($0) }
-        return PythonSends(PythonSends.WorkerTransport(resources: resources, run: run), alarm: alarm)
+        PythonSends(PythonSends.WorkerTransport(resources: resources, run: run), alarm: alarm)
     }
 
     /// Publishes a message. It waits for the end of an outage, and throws only if another attempt would not help.

@@ -29,6 +29,8 @@ final class PythonRunner: TaskRunner {
             return job.report
         case .notStarted: return start.report(ofUnstarted: run)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
+        case .unsent(let reason):
+            return RunReport(.rejected(TaskRejected("its retry or next step cannot be sent: \(reason)")))
         case .lost where run.stopReason == .shutdown: return RunReport(.interrupted)
         case .outOfMemory(let text) where acksLate: return RunReport(.crashed(text))
         case .lost(let text), .outOfMemory(let text): return RunReport(.failed(.workerLost(text), traceback: ""))
@@ -43,7 +45,6 @@ final class PythonRunner: TaskRunner {
         if run.known.rules.delivery == .atLeastOnce { flags.insert(.isAcknowledgedLate) }
         if start.events.isEnabled, run.known.rules.sendsEvents { flags.insert(.hasEvents) }
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }
-        if sharesBackend, start.celery.results?.fullServer != nil { flags.insert(.backendIsBroker) }
         if run.mayRepeatWrites { flags.insert(.mayRepeat) }
         if run.waitsInPlace(start.services.resources) { flags.insert(.waitsInPlace) }
         return flags

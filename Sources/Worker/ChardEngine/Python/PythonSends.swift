@@ -41,8 +41,11 @@ final class PythonSends: Sendable {
     private struct State {
         var queued: [PythonPublisher.Message] = []
         var isPublishing = false
+        /// How many calls of `publishContinuation` are publishing.
+        var continuations = 0
         /// Why the first message was lost, if any was.
         var failure: (any Error)?
+        var unsentContinuation: String?
     }
 
     /// How many nacks a message may get. A full queue may be one that only this worker can empty.
@@ -59,7 +62,10 @@ final class PythonSends: Sendable {
     }
 
     /// Whether every message is confirmed or lost.
-    var isDone: Bool { state.withLock { !$0.isPublishing } }
+    var isDone: Bool { state.withLock { !$0.isPublishing && $0.continuations == 0 } }
+
+    /// Why the broker has rejected a retry or a next step that the task no longer waited for. Nil if it has not.
+    var unsentContinuation: String? { state.withLock(\.unsentContinuation) }
 
     /// Starts publishing a message, and returns at once.
     func add(_ message: PythonPublisher.Message) {
@@ -70,6 +76,48 @@ final class PythonSends: Sendable {
         if !wasPublishing { transport.inBackground { await self.publishQueued() } }
     }
 
+    /// Publishes a task's retry or next step, and returns the result of `publish`.
+    ///
+    /// During an alarm it returns true without a confirm, so that the child can run other tasks. The publishing goes
+    /// on, and `isDone` includes it.
+    func publishContinuation(
+        _ publish: @escaping @Sendable () async throws -> CeleryValue
+    ) async throws -> CeleryValue {
+        let progress = Mutex<(result: Result<CeleryValue, any Error>?, isAwaited: Bool)>((nil, true))
+        state.withLock { $0.continuations += 1 }
+        let task = Task.immediate { [self] in
+            let result: Result<CeleryValue, any Error>
+            do { result = .success(try await publish()) } catch { result = .failure(error) }
+            progress.withLock { progress in
+                progress.result = result
+                let problem = progress.isAwaited ? nil : Self.problem(in: result)
+                state.withLock { state in
+                    state.unsentContinuation = state.unsentContinuation ?? problem
+                    state.continuations -= 1
+                }
+            }
+            changes.notify()
+        }
+
+        await waitUnlessBlocked { progress.withLock { $0.result != nil } }
+        if Task.isCancelled {
+            task.cancel()
+            await task.value
+        }
+        let result = progress.withLock { progress in
+            progress.isAwaited = false
+            return progress.result
+        }
+        return try result?.get() ?? true
+    }
+
+    private static func problem(in result: Result<CeleryValue, any Error>) -> String? {
+        switch result {
+        case .success(let isRouted): isRouted == true ? nil : "no queue is bound to its exchange"
+        case .failure(let error): "\(error)"
+        }
+    }
+
     /// Records that a message is lost, so that `confirm` throws.
     func fail(_ error: any Error) { state.withLock { $0.failure = $0.failure ?? error } }
 
@@ -77,12 +125,19 @@ final class PythonSends: Sendable {
     ///
     /// - Throws: Why the first lost message was lost.
     func confirm() async throws {
-        await alarm.wait(on: changes) { isDone }
+        await waitUnlessBlocked { state.withLock { !$0.isPublishing } }
         if let failure = state.withLock({ $0.failure }) { throw failure }
     }
 
     /// Waits until every message is confirmed or lost, also through an alarm.
     func waitUntilDone() async { await changes.wait { isDone } }
+
+    /// Waits for a condition, or for an alarm, which would never end if every child waited for a confirm.
+    private func waitUnlessBlocked(until condition: () -> Bool) async {
+        let observer = alarm.addObserver { [changes] _ in changes.notify() }
+        defer { alarm.removeObserver(observer) }
+        await changes.wait { condition() || alarm.isActive }
+    }
 
     private func publishQueued() async {
         while true {

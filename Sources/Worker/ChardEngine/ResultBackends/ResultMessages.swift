@@ -15,7 +15,8 @@ struct ResultMessages: Sendable {
         isOnlyCopy: Bool = false
     ) async -> Bool {
         guard let rpc, let document, let message, message.replyTo?.isEmpty == false else { return true }
-        return await retrier.untilDone(delivery, isOnlyCopy, "sending the result of \(message.label)") {
+        let operation = "sending the result of \(message.label)"
+        return await retrier.untilDone(delivery, isOnlyCopy, operation, publishes: true) {
             do {
                 try await rpc.store(document, for: message)
             } catch {

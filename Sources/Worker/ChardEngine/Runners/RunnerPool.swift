@@ -187,6 +187,14 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { state in state.scheduler.dispatch.charge(contest, lane: lane, now: state.now()) }
     }
 
+    /// See `FairShares.setPaused`.
+    func setPaused(_ isPaused: Bool, _ share: Share, lane: Int) {
+        state.withLock { state in
+            let now = state.now()
+            state.scheduler.dispatch.queues[lane].shares.setPaused(isPaused, share, at: now)
+        }
+    }
+
     func excludeFromScreening(lane: Int) { state.withLock { $0.scheduler.dispatch.excludeFromScreening(lane: lane) } }
 
     /// See `PriorityDispatch.announceWaiting`. No runner takes a delivery meanwhile, so `tell` has the first word.

@@ -8,6 +8,8 @@ struct Deadlines {
         case line(LineKey)
         case resource(FlowLine)
         case queue(Int)
+        /// The first of a queue's delayed messages.
+        case delay(Int)
     }
 
     private struct Item: Comparable {

@@ -24,11 +24,13 @@ struct FairShares {
         var turns = 0
         /// How fast the key's running tasks add to `usage`.
         var rate = 0.0
+        /// The part of `rate` that is not charged.
+        var pausedRate = 0.0
         /// Whether none of the key's tasks has ended yet.
         var isNew = true
 
         mutating func advance(to now: Double) {
-            usage += rate * (now - time)
+            usage += max(0, rate - pausedRate) * (now - time)
             time = now
         }
     }
@@ -82,6 +84,14 @@ struct FairShares {
         account.rate += 1 / share.weight
         accounts[share.key] = account
         level = max(level, account.usage)
+    }
+
+    /// Stops charging a share for a task that only waits in its slot, or starts again.
+    mutating func setPaused(_ isPaused: Bool, _ share: Share, at now: MonotonicTime) {
+        guard var account = accounts[share.key] else { return }
+        account.advance(to: now.seconds)
+        account.pausedRate = max(0, account.pausedRate + (isPaused ? 1 : -1) / share.weight)
+        accounts[share.key] = account
     }
 
     /// Records that a share has left its slot.

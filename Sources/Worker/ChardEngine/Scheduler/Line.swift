@@ -42,6 +42,8 @@ struct Line {
     var held: Deque<Entry> = []
     /// The messages that came from the holding queue. They go before `held`.
     var fetched: Deque<Entry> = []
+    /// The messages that came from the overflow queue. They go after those in the holding queue, and before `held`.
+    var readAhead: Deque<Entry> = []
     /// The needs of the last message that arrived. Nil if the line was only found in the broker.
     var needs: Needs?
     /// The priority of the first parked message, as far as this worker knows.
@@ -68,16 +70,30 @@ struct Line {
     var arrivals = 0
     /// The holding queue of the last fetch.
     var source = 0
+    /// Whether `source` is the overflow queue.
+    var isSourceOverflow = false
     /// How many fetched messages have a slot.
     var fetchedRunning = 0
     /// How many fetches for later turns are under way.
     var fetchesAhead = 0
-    /// How many messages of other lines were fetched in a row. Lines share holding queues if there are many.
+    /// How many messages of other lines were fetched in a row. Workers of 0.4.0 let keys share holding queues,
+    /// and a requeued message may return to one that another line has got meanwhile.
     var foreignFetches = 0
     /// Until this time, the store may still list the line although it is empty.
     var emptyUntil = MonotonicTime(nanoseconds: 0)
     /// Whether the last message that started was from `held`.
     var tookHeld = false
+
+    // MARK: Overflow
+
+    /// Whether the line has messages in or from its overflow queue, which new ones must not pass.
+    var followsOverflow = false
+    /// Whether `held` cannot be parked now, and must wait for the line's messages in the overflow queue.
+    var waitsForOverflow = false
+    /// At most this part of `parkingCount` is on its way from the overflow queue to the line's own holding queue.
+    var promotedCount = 0
+    /// For the line of an overflow queue, whether so many of its messages wait in memory that it is not read.
+    var isReadAheadFull = false
 
     // MARK: Turns
 
@@ -88,6 +104,8 @@ struct Line {
     var asking = 0
     /// How many requests may be under way. A denial sets it to one, and each permit raises it.
     var maxAsking = Int.max / 2
+    /// When the line first asked for its next turn at a server.
+    var askingSince: MonotonicTime?
     /// After an error, the line gets no turn before this time.
     var retryAt = MonotonicTime(nanoseconds: 0)
     /// The line's position among the waiters of resources, and since when it has waited. It keeps both until it gets a
@@ -109,14 +127,24 @@ struct Line {
     }
 
     var isFair: Bool { key.line.keyed?.fair != nil }
-    var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
-    var isEmpty: Bool { held.isEmpty && fetched.isEmpty && !isParked }
+    var isParked: Bool { holdingQueue != nil || parkingCount > 0 || followsOverflow }
+    /// Whether the line has no messages, except perhaps in its overflow queue.
+    var isEmpty: Bool {
+        held.isEmpty && fetched.isEmpty && readAhead.isEmpty && holdingQueue == nil && parkingCount == 0
+    }
     /// Whether the line's messages wait for their rate limit in the prefetch window, and are never parked.
     @inline(__always)
     var waitsInWindow: Bool { needs?.waitsInWindow ?? false }
 
     /// The message that starts next. Nil if the line is empty, or that message is parked.
-    var first: Entry? { fetched.first ?? (isParkedNext ? nil : held.first) }
+    var first: Entry? {
+        if let entry = fetched.first { return entry }
+        if isReadAheadNext { return readAhead.first }
+        return isParkedNext ? nil : held.first
+    }
+
+    /// Whether the line has read messages ahead, and none of its own holding queue go before them.
+    var isReadAheadNext: Bool { !readAhead.isEmpty && holdingQueue == nil && promotedCount == 0 }
 
     /// Whether the next message comes from the holding queue. A line that cannot park may have messages that other
     /// workers have parked. Those alternate with the held ones.
@@ -124,7 +152,9 @@ struct Line {
 
     /// Whether the line has a message for which no request is under way.
     func wantsTurn(at now: MonotonicTime) -> Bool {
-        let available = held.count + fetched.count + (holdingQueue == nil ? 0 : 1)
+        let mayFetch = holdingQueue != nil && !isReadAheadFull
+        let inMemory = fetched.count + (isReadAheadNext ? readAhead.count : 0) + (waitsForOverflow ? 0 : held.count)
+        let available = inMemory + (mayFetch ? 1 : 0)
         return now >= retryAt && asking < min(maxAsking, available)
     }
 
@@ -144,7 +174,7 @@ struct Line {
     /// How the line's next turn competes for a slot.
     var placeOfTurn: Turn.Place {
         if isFair { return .fair }
-        guard fetched.isEmpty, let first else { return .parked }
+        guard fetched.isEmpty, readAhead.isEmpty, let first else { return .parked }
         if first.rank == .due { return .due }
         // Whether a backlog is parked yet must not change its turn.
         return isLimited && !waitsInWindow ? .parked : .queued(number: first.number)

@@ -46,12 +46,13 @@ extension FlowLine {
     /// The resources that a task of this line needs a permit from.
     var resources: [FlowLine] {
         switch self {
-        case .stray: []
+        case .stray, .overflow: []
         case .pause: [self]
         case .rate(let task, _): [.rate(task: task)]
         case .limit(let task, _): [.rate(task: task), self]
         case .keyed(let line):
-            [line.task.map { .rate(task: $0) }, line.throttle.map(Self.budget), line.slots].compactMap(\.self)
+            [line.task.map { .rate(task: $0) }, line.throttle.map(Self.budget), line.slots, serverTurns]
+                .compactMap(\.self)
         }
     }
 
@@ -59,6 +60,14 @@ extension FlowLine {
     var slots: FlowLine? {
         if case .limit = self { return self }
         return keyed?.slots
+    }
+
+    /// The resource of the server's turns, if the line needs one.
+    var serverTurns: FlowLine? {
+        guard let server = keyed?.server else { return nil }
+        var line = KeyedLine()
+        line.server = server
+        return .keyed(line)
     }
 
     var isPause: Bool { if case .pause = self { true } else { false } }

@@ -49,7 +49,7 @@ extension PriorityDispatch {
                 queues[lane].count -= 1
                 waitingCount -= 1
             } else if entry.rank == .due {
-                queues[lane].due.append(entry)
+                queues[lane].insertDue(entry)
             } else {
                 kept.append(entry)
             }

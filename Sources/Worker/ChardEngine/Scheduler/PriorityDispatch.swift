@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardIO
 import DequeModule
 import Synchronization
@@ -63,6 +64,13 @@ package struct PriorityDispatch {
             var turn: Turn?
             var needs: Needs?
             var message: TaskMessage?
+            var eta: Timestamp?
+        }
+
+        /// Orders the due entries of one queue.
+        var eta: Timestamp? {
+            get { rare.isUntouched ? nil : rare.fields.eta }
+            set { rare.fields.eta = newValue }
         }
 
         /// The decoded message, if it was decoded while it waited.
@@ -103,11 +111,12 @@ package struct PriorityDispatch {
 
         /// Creates the entry of a turn.
         ///
-        /// - Parameter receivedAt: When the line's first message was received, if that message is in memory.
-        init(_ turn: Turn, receivedAt: MonotonicTime?) {
-            self.init(batch: Self.noBatch, index: 0, epoch: 0, receivedAt: receivedAt)
+        /// - Parameter first: The line's first message, if it is in memory.
+        init(_ turn: Turn, first: Entry?) {
+            self.init(batch: Self.noBatch, index: 0, epoch: 0, receivedAt: first?.receivedAt)
             rank = .turn
             self.turn = turn
+            eta = first?.eta
         }
 
         /// Creates the entry of a message that has waited elsewhere in this worker.

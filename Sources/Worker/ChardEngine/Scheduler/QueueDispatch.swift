@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardIO
 import DequeModule
 
@@ -31,7 +32,7 @@ struct QueueDispatch {
 
     /// The messages from the queue, in the order of their arrival.
     var waiting: Deque<Entry> = []
-    /// The messages whose delay has ended, and the turns of their lines.
+    /// The messages whose delay has ended, and the turns of their lines, in the order of their ETAs.
     var due: Deque<Entry> = []
     /// The other turns, with one list for each `Turn.Place`.
     var queuedTurns: Deque<Entry> = []
@@ -122,13 +123,22 @@ struct QueueDispatch {
             if access == .screened {
                 waiting.append(entry)
             } else {
-                due.append(entry)
+                insertDue(entry)
             }
         case .turn: addTurn(entry)
         case .first:
             waiting.prepend(entry)
             announced = 0
         }
+    }
+
+    /// Inserts an entry into `due`. One without an ETA goes to the end.
+    mutating func insertDue(_ entry: consuming Entry) {
+        guard let last = due.last?.eta else { return due.append(entry) }
+        let eta = entry.eta ?? last
+        entry.eta = eta
+        let successor = eta < last ? due.firstIndex { $0.eta.map { $0 > eta } ?? false } : nil
+        due.insert(entry, at: successor ?? due.count)
     }
 
     private mutating func addTurn(_ entry: consuming Entry) {
@@ -138,7 +148,7 @@ struct QueueDispatch {
             entry.number = number
             let predecessor = queuedTurns.lastIndex { $0.number < number }
             queuedTurns.insert(entry, at: predecessor.map { $0 + 1 } ?? 0)
-        case .due: due.append(entry)
+        case .due: insertDue(entry)
         case .fair:
             if let turn = entry.turn { shares.addTurn(of: turn.share, at: turn.time) }
             fairTurns.append(entry)

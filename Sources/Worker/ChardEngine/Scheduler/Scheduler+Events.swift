@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardIO
 
 /// The events that the scheduler handles, and the actions that it returns.
@@ -12,8 +13,12 @@ extension Scheduler {
         case arrived(Entry, lane: Int, QueueTraits)
         /// A message has had its turn, but could not start.
         case putBack(Entry, LineKey, isFetched: Bool, Refusal, QueueTraits)
-        /// The store lists parked messages of a line.
-        case found(LineKey, holdingQueue: Int, QueueTraits)
+        /// Messages are to wait until their times. The wall clock was read just before.
+        case delayed([DelayedMessage], lane: Int, wallTime: Timestamp)
+        /// The store lists parked messages of a line. It was asked at `askedAt`, or just now.
+        case found(LineKey, holdingQueue: Int, QueueTraits, askedAt: MonotonicTime? = nil)
+        /// The store has assigned a holding queue to a line.
+        case assigned(LineKey, holdingQueue: Int)
 
         /// A turn has a slot of the worker.
         case slotTaken(Turn)
@@ -36,6 +41,10 @@ extension Scheduler {
         /// Parking has ended for `count` messages. If the holding queue is nil, they have left the worker in another
         /// way.
         case parked(LineKey, count: Int, holdingQueue: Int?)
+        /// Messages of a line have arrived in its overflow queue.
+        case overflowed(LineKey, [OverflowIndex.Position], holdingQueue: Int)
+        /// The reply to `reserve`.
+        case reserved(LineKey, isGranted: Bool)
         /// These messages could not be parked, and stay in memory.
         case parkingFailed(LineKey, [Entry])
         /// A shared holding queue has only messages of other lines.
@@ -58,7 +67,13 @@ extension Scheduler {
         case screen
         /// A gate stops this message, so it needs no slot.
         case turnAway(Entry, lane: Int)
+        /// The time of these messages has come. They wait for a slot now, unless they go to the turn queue.
+        case delaysEnded([DelayedMessage], lane: Int)
         case park([Entry], LineKey)
+        /// Ask for a holding queue for a line that waits in an overflow queue, and send `reserved`.
+        case reserve(LineKey)
+        /// Park messages from an overflow queue in their line's own holding queue.
+        case promote([Entry], LineKey)
         case requeue([Entry], lane: Int)
         case fetchAhead(Fetch)
         /// Count the holding queue, and send `emptied` if it has fewer messages than `foreignFetches`.
@@ -91,6 +106,8 @@ extension Scheduler {
         /// False if the store may know of parked messages that go first.
         var isFirst = true
         var catchesUpFrom: MonotonicTime?
+        /// See `Line.askingSince`.
+        var since: MonotonicTime?
         /// The `Scheduler.sequence` number at which the request was made.
         var sequence = 0
     }
@@ -122,6 +139,7 @@ extension Scheduler {
         /// A message was fetched. It is a stranger if it belongs to another line. Of its needs, only the weight is
         /// known yet.
         case message(Entry, isOfOtherLine: Bool = false, weight: Double? = nil)
+        case overflow(OverflowMessage)
         case nothing
         case unavailable
     }

@@ -1,5 +1,6 @@
 import ChardIO
 import DequeModule
+import OrderedCollections
 
 /// Fetches parked messages from holding queues, one for each turn.
 extension Scheduler {
@@ -7,13 +8,14 @@ extension Scheduler {
     private static let fetchRetryDelay = Duration.milliseconds(250)
     /// A message that was fetched ahead is requeued after this time, so that other workers can start it.
     private static let maxFetchedAheadTime = Duration.seconds(1)
-    /// A fetched message that waits for a resource is parked again after this time, well before RabbitMQ's
-    /// `consumer_timeout`.
-    private static let maxHoldTime = Duration.seconds(600)
+    /// A fetched message that waits for a resource returns to the broker after this time, well before
+    /// RabbitMQ's `consumer_timeout`.
+    static let maxHoldTime = Duration.seconds(600)
 
     /// Records that another worker has parked messages of a line.
     mutating func markParked(_ key: LineKey, in holdingQueue: Int) {
         guard lines[key]?.holdingQueue == nil, !facts(of: key.lane).isOrdered else { return }
+        noteOwner(key, of: holdingQueue)
         var line = take(key)
         line.holdingQueue = holdingQueue
         settle(line)
@@ -28,6 +30,12 @@ extension Scheduler {
             append(entry, from: fetch.holdingQueue, to: &line)
             countSharedQueueIfNeeded(after: fetch, isOfOtherLine: isOfOtherLine, line: &line)
             finish(fetch, line: line)
+        case .overflow(let message):
+            readAhead(message, of: fetch)
+            var line = takeLine(after: fetch)
+            line.foreignFetches = 0
+            line.rank = facts(of: fetch.key.lane).scale?.rank(message.entry.batch, message.entry.index)
+            settle(line)
         case .nothing:
             markEmpty(fetch, isShared: false)
             finish(fetch, line: takeLine(after: fetch))
@@ -42,6 +50,7 @@ extension Scheduler {
     private mutating func takeLine(after fetch: Fetch) -> Line {
         var line = take(fetch.key)
         if fetch.isAhead { line.fetchesAhead -= 1 }
+        if fetch.key.line.isOverflow { line.asking -= 1 }
         return line
     }
 
@@ -56,6 +65,7 @@ extension Scheduler {
         entry.holdingQueue = Int32(clamping: holdingQueue)
         line.rank = facts(of: line.key.lane).scale?.rank(entry.batch, entry.index)
         line.source = holdingQueue
+        line.isSourceOverflow = false
         line.fetched.append(entry)
     }
 
@@ -78,9 +88,14 @@ extension Scheduler {
         line.holdingQueue = nil
         line.foreignFetches = 0
         line.emptyUntil = now.advanced(by: HoldLimits.openAfterArrival)
+        overflows[fetch.key]?.index.markAllRead()
         // The holding queue stays open while this worker has one of its messages, which returns there if the worker
         // dies.
-        if line.parkingCount == 0, isShared || line.fetchedRunning + line.fetched.count == 0 {
+        let hasMessage = line.fetchedRunning + line.fetched.count > 0 || overflows[fetch.key]?.lines.isEmpty == false
+        // Any message that is being parked may be on its way to an overflow queue.
+        let parkingInQueue = queues[line.key.lane]?.backlog?.parkingCount ?? 0
+        let parkingCount = line.key.line.isOverflow ? parkingInQueue : line.parkingCount
+        if parkingCount == 0, isShared || !hasMessage {
             actions.append(.close(line.key, holdingQueue: fetch.holdingQueue, isShared: isShared))
         }
         settle(line)
@@ -109,7 +124,7 @@ extension Scheduler {
     mutating func returnFetchedIfExpired(_ line: inout Line) {
         guard now >= expiry(ofFetchedIn: line) ?? .distantFuture else { return }
         let entries = removeFetched(of: &line)
-        if line.resources.isEmpty || !facts(of: line.key.lane).mayPark {
+        if line.resources.isEmpty || isBrokerBlocked || !facts(of: line.key.lane).mayPark {
             actions.append(.requeue(entries, lane: line.key.lane))
         } else {
             park(entries, &line)
@@ -118,7 +133,7 @@ extension Scheduler {
 
     /// Removes a line's fetched messages, which the caller returns to their holding queue.
     func removeFetched(of line: inout Line) -> [Entry] {
-        if !line.fetched.isEmpty { line.holdingQueue = line.holdingQueue ?? line.source }
+        if !line.fetched.isEmpty, !line.isSourceOverflow { line.holdingQueue = line.holdingQueue ?? line.source }
         return Array(exchange(&line.fetched, with: []))
     }
 }

@@ -1,5 +1,6 @@
 import ChardIO
 import DequeModule
+import OrderedCollections
 
 /// Counts, lists and removes the messages that have not started, wherever they wait in memory.
 extension Scheduler {
@@ -20,7 +21,7 @@ extension Scheduler {
         var entries = dispatch.waitingEntries(limit: limit)
         for key in keys() where entries.count < limit {
             guard let line = lines[key] else { continue }
-            entries += (line.fetched + line.held).prefix(limit - entries.count).map { ($0, key.lane) }
+            entries += (line.fetched + line.readAhead + line.held).prefix(limit - entries.count).map { ($0, key.lane) }
         }
         return entries
     }
@@ -85,13 +86,22 @@ extension Scheduler {
         return nil
     }
 
-    func removeMessages(of line: inout Line) -> [Entry] { removeFetched(of: &line) + exchange(&line.held, with: []) }
+    mutating func removeMessages(of line: inout Line) -> [Entry] {
+        removeFetched(of: &line) + removeReadAhead(of: &line) + exchange(&line.held, with: [])
+    }
 
     /// The lines of which this worker has a fetched message, each with the holding queue that the message would return
     /// to.
     var linesWithFetched: [(key: LineKey, holdingQueue: Int)] {
-        let fetching = lines.values.filter { $0.fetchedRunning + $0.fetched.count > 0 }
-        return fetching.sorted { $0.number < $1.number }.map { ($0.key, $0.source) }
+        let fetching = lines.values.filter { $0.fetchedRunning + $0.fetched.count + $0.readAhead.count > 0 }
+        var sources: OrderedDictionary<LineKey, Int> = [:]
+        for line in fetching.sorted(by: { $0.number < $1.number }) {
+            let overflow = line.key.overflow ?? line.key
+            if let holdingQueue = line.readAhead.first?.holdingQueue { sources[overflow] = Int(holdingQueue) }
+            guard line.fetchedRunning + line.fetched.count > 0 else { continue }
+            sources[line.isSourceOverflow ? overflow : line.key] = line.source
+        }
+        return sources.map { ($0.key, $0.value) }
     }
 
     /// The holding queues of the queue's fair lines that no limit holds up.
@@ -102,6 +112,9 @@ extension Scheduler {
             return line.holdingQueue
         }
     }
+
+    /// Whether any message of the queue is on its way to a holding queue.
+    func isParking(lane queueIndex: Int) -> Bool { queues[queueIndex]?.backlog?.parkingCount ?? 0 > 0 }
 
     /// The rate limits and concurrency limits that hold up a line with a key, in no order.
     var exhaustedLimits: [FlowLine] {

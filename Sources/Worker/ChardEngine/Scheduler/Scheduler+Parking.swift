@@ -26,7 +26,7 @@ extension Scheduler {
         var isWide = false
     }
 
-    private static let reviewInterval = Duration.milliseconds(50)
+    static let reviewInterval = Duration.milliseconds(50)
     /// Limits the cost of a review. The next review continues with the other lines.
     private static let linesPerReview = 64
     /// A message that can start within this time is not worth moving.
@@ -51,7 +51,9 @@ extension Scheduler {
     mutating func parkIfDue(_ line: inout Line) {
         returnFetchedIfExpired(&line)
         let isParkable = !line.held.isEmpty && mayPark(line)
-        if isParkable, isDueForParking(line) { park(Array(exchange(&line.held, with: [])), &line) }
+        // Messages that cannot follow the parked ones must not pass them either.
+        if isParkable, isBrokerBlocked { line.tookHeld = true }
+        if isParkable, !isBrokerBlocked, isDueForParking(line) { park(Array(exchange(&line.held, with: [])), &line) }
 
         if !isParkable || line.held.isEmpty {
             line.review = nil
@@ -104,21 +106,22 @@ extension Scheduler {
             && dispatch.fairTurns(lane: queueIndex) < Self.maxFairLines
     }
 
-    private func waitsTooLong(_ line: Line) -> Bool {
+    func waitsTooLong(_ line: Line) -> Bool {
         var start = now
         if case .waiting(let name) = line.state { start = max(now, resources[name]?.refusal?.expectedAt ?? now) }
-        return start > (line.held.first?.receivedAt ?? now).advanced(by: Self.maxWaitInMemory)
+        let first = line.readAhead.first ?? line.held.first
+        return start > (first?.receivedAt ?? now).advanced(by: Self.maxWaitInMemory)
     }
 
-    mutating func park(_ entries: [Entry], _ line: inout Line) {
+    mutating func park(_ entries: [Entry], _ line: inout Line, isPromotion: Bool = false) {
         let queueIndex = line.key.lane
         line.parkingCount += entries.count
-        actions.append(.park(entries, line.key))
+        actions.append(isPromotion ? .promote(entries, line.key) : .park(entries, line.key))
         watchBacklog(of: queueIndex)
         queues[queueIndex]?.backlog?.parkingCount += entries.count
         queues[queueIndex]?.backlog?.hasParked = true
         if line.isFair { queues[queueIndex]?.backlog?.waited[line.share.key] = nil }
-        guard line.key.line.isPerKey else { return }
+        guard line.key.line.isPerKey, !isPromotion else { return }
         queues[queueIndex]?.backlog?.parkedCount += entries.count
     }
 
@@ -145,6 +148,12 @@ extension Scheduler {
         queues[key.lane]?.backlog?.parkingCount -= entries.count
         for entry in entries { line.hold(entry) }
         settle(line)
+    }
+
+    /// Stops or resumes parking. The next reviews park the lines that have been kept in memory.
+    mutating func setBrokerBlocked(_ isBlocked: Bool) {
+        isBrokerBlocked = isBlocked
+        parksAgainAt = now
     }
 
     // MARK: Reviews

@@ -122,8 +122,8 @@ extension Scheduler {
         }
     }
 
-    /// The line to wake next. Queues take turns. Within a queue, due tasks go before their rate limit's backlog, and
-    /// then priority and fairness decide.
+    /// The line to wake next. Queues take turns. Within a queue, priority and fairness decide, and equal lines take
+    /// turns, so that retries and new calls share a limit.
     private func nextWaiter(of name: FlowLine, excluding busyQueues: Set<Int>) -> LineKey? {
         guard let resource = resources[name], resource.isAvailable else { return nil }
         guard let first = resource.waiters.first(where: { !busyQueues.contains($0.key.lane) }) else { return nil }
@@ -131,11 +131,6 @@ extension Scheduler {
         let queueIndex = first.key.lane
         let waitersOfQueue = resource.waiters.lazy.filter { $0.key.lane == queueIndex }
         let rivals = Array(waitersOfQueue.prefix(PriorityDispatch.maxRivals))
-        let due = rivals.first { waiter in
-            guard case .rate(_, let isDue) = waiter.key.line else { return false }
-            return isDue
-        }
-        if let due { return due.key }
         let winner = dispatch.first(of: rivals.map(\.share), lane: queueIndex, now: now) ?? 0
         return rivals[winner].key
     }

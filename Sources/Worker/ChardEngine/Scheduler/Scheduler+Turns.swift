@@ -35,6 +35,13 @@ extension Scheduler {
             line.isLimited || line.isParked || now < line.emptyUntil || facts(of: line.key.lane).isOrdered
         line.asking += 1
         for name in line.resources { update(name) { $0.asking += 1 } }
+        if let name = line.key.line.serverTurns {
+            // Such a request waits in its slot, so the other lines and messages wait in the scheduler.
+            update(name) { $0.limit = ServerNeeds.maxAsking }
+            line.maxAsking = 1
+            line.askingSince = line.askingSince ?? now
+            request.since = line.askingSince
+        }
 
         guard let name = line.key.line.slots else { return request }
         update(name) { [needs = line.needs] resource in
@@ -58,6 +65,7 @@ extension Scheduler {
         endRequest(of: &line)
         line.maxAsking += 1
         line.place = nil
+        line.askingSince = nil
         startFirst(&line)
         settle(line)
     }
@@ -83,8 +91,16 @@ extension Scheduler {
             line.fetchedRunning += 1
             fetchAheadIfQuick(&line)
             actions.append(.proceed(.start(entry, isFetched: true)))
+        } else if line.isReadAheadNext {
+            let entry = line.readAhead.removeFirst()
+            line.fetchedRunning += 1
+            line.source = entry.holdingQueue.map(Int.init) ?? line.source
+            line.isSourceOverflow = true
+            actions.append(.proceed(.start(entry, isFetched: true)))
         } else if line.isParkedNext, let holdingQueue = line.holdingQueue {
             line.tookHeld = false
+            // The replies to two fetches could pass each other.
+            if line.key.line.isOverflow { line.asking += 1 }
             actions.append(.proceed(.fetch(Fetch(key: line.key, holdingQueue: holdingQueue, arrivals: line.arrivals))))
         } else if let entry = line.held.popFirst() {
             line.tookHeld = true
@@ -95,7 +111,13 @@ extension Scheduler {
     /// Makes a message the first of its line again, so that the rest of the line is not fetched into memory meanwhile.
     mutating func putBack(_ entry: Entry, _ key: LineKey, isFetched: Bool, _ refusal: Refusal) {
         var line = take(key)
-        if isFetched { line.fetched.prepend(entry) } else { line.hold(entry) }
+        if !isFetched {
+            line.hold(entry)
+        } else if line.isSourceOverflow, line.holdingQueue == nil, line.promotedCount == 0 {
+            line.readAhead.prepend(entry)
+        } else {
+            line.fetched.prepend(entry)
+        }
         apply(refusal, to: &line, askedAt: sequence())
         settle(line)
     }

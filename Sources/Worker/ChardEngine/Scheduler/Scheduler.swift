@@ -1,12 +1,13 @@
 import ChardIO
 import DequeModule
+import OrderedCollections
 
 /// Decides which task starts next. It is pure: it has no lock, task or clock.
 ///
 /// A message without needs waits only in `dispatch`, for a slot of the worker. Any other joins its `Line`. A line
 /// either waits for a `Resource`, or has a `Turn` in `dispatch`. A turn that gets a slot asks for a permit, and then
 /// starts the line's first message. A line that cannot move is parked in the broker, so that the worker can read past
-/// it.
+/// it. A message whose time has not come waits in `delays` first.
 ///
 /// No future time is booked, so new workers, new limits and purges simply take effect.
 ///
@@ -28,12 +29,18 @@ struct Scheduler {
     var lines: [LineKey: Line] = [:]
     var resources: [FlowLine: Resource] = [:]
     var queues: [Int: QueueState] = [:]
+    var owners: [HoldingQueueID: HoldingQueueOwner] = [:]
+    /// The overflow queues in use, by their lines.
+    var overflows: OrderedDictionary<LineKey, Overflow> = [:]
     var deadlines = Deadlines()
+    var delays = Delays()
     var screening = ScreeningState()
     /// The turns whose slots stay free for their lines.
     var keptSlots: [Turn] = []
     /// After a failure, nothing is parked before this time.
     var parksAgainAt = MonotonicTime(nanoseconds: 0)
+    /// Whether the broker blocks publishers, so that nothing can be parked.
+    var isBrokerBlocked = false
     /// How many messages in lines wait only for a slot.
     private(set) var readyCount = 0
 
@@ -57,6 +64,7 @@ struct Scheduler {
     mutating func handle(_ event: Event, now: MonotonicTime) -> [Action] {
         self.now = now
         apply(event)
+        if !overflows.isEmpty { reviewOverflows() }
         while let resource = toWake.popFirst() { wakeWaiters(of: resource) }
         releaseKeptSlots()
         startScreeningIfDue()
@@ -80,8 +88,11 @@ struct Scheduler {
         case .putBack(let entry, let key, let isFetched, let refusal, let facts):
             queues[key.lane, default: QueueState()].facts = facts
             putBack(entry, key, isFetched: isFetched, refusal)
-        case .found(let key, let holdingQueue, let facts):
+        case .delayed(let messages, let queueIndex, let wallTime): delay(messages, lane: queueIndex, wallTime: wallTime)
+        case .assigned(let key, let holdingQueue): assigned(holdingQueue, to: key)
+        case .found(let key, let holdingQueue, let facts, let askedAt):
             queues[key.lane, default: QueueState()].facts = facts
+            if wasReassigned(holdingQueue, from: key, since: askedAt ?? now) { return }
             markParked(key, in: holdingQueue)
         case .slotTaken(let turn): begin(turn)
         case .queueClosed(let turn): closeQueue(of: turn)
@@ -95,6 +106,8 @@ struct Scheduler {
             freed(slot, lane: queueIndex, holdingQueue: holdingQueue)
         case .refunded(let resource): reopen(resource)
         case .parked(let key, let count, let holdingQueue): parked(key, count: count, in: holdingQueue)
+        case .overflowed(let key, let positions, let holdingQueue): overflowed(key, at: positions, in: holdingQueue)
+        case .reserved(let key, let isGranted): reserved(key, isGranted: isGranted)
         case .parkingFailed(let key, let entries): keepInMemory(entries, key)
         case .emptied(let fetch): markEmpty(fetch, isShared: true)
         case .rulesChanged(let queues): changeRules(of: queues)
@@ -112,6 +125,7 @@ struct Scheduler {
                 if lines[key] != nil { settle(take(key)) }
             case .resource(let resource): passDeadline(of: resource)
             case .queue(let queueIndex): reviewBacklog(of: queueIndex)
+            case .delay(let queueIndex): endDelays(lane: queueIndex)
             }
         }
     }
@@ -131,6 +145,7 @@ struct Scheduler {
 
     /// Stores a changed line, and does what follows from its state: gives it a turn, lets it wait, or parks it.
     mutating func settle(_ line: consuming Line) {
+        followOverflow(&line)
         if line.isEmpty { reset(&line) }
         if line.held.count > line.needs?.burst ?? .max { line.isLimited = true }
         advance(&line)
@@ -171,7 +186,7 @@ struct Scheduler {
         line.state = .ready
         let turn = Turn(line, scale: facts(of: queueIndex).scale, at: now)
         line.hasPlaceOfMessage = turn.place != .parked && turn.place != .fair
-        dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: queueIndex)
+        dispatch.add(Entry(turn, first: line.first), lane: queueIndex)
     }
 
     /// Clears the history of a line that has become empty.

@@ -1,3 +1,4 @@
+import ChardHTTP
 import ChardIO
 import Synchronization
 
@@ -21,6 +22,8 @@ final class Turn: Sendable {
         /// Whether the turn's message has come from a holding queue.
         var isFetched = false
         var start = MonotonicTime(nanoseconds: 0)
+        /// The server's turn for the task's first call.
+        var server: CallTurn?
     }
 
     let key: LineKey
@@ -44,6 +47,8 @@ final class Turn: Sendable {
     var isFetched: Bool { state.withLock(\.isFetched) }
 
     func takePermit() -> Permit { state.withLock { exchange(&$0.permit, with: Permit()) } }
+
+    func takeServerTurn() -> CallTurn? { state.withLock { $0.server.take() } }
 
     func rank(of entry: PriorityDispatch.Entry) -> Int? { entry.turn?.share.rank ?? rankOfMessage(entry) }
 

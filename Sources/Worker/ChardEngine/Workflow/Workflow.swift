@@ -60,29 +60,29 @@ struct Workflow: WorkerComponent {
 
     /// Publishes what a run causes, again and again until it is confirmed.
     func publish(_ plans: [CanvasPlan], of run: TaskRun) async -> Publishing {
-        let unsendable = Mutex<ExceptionRecord?>(nil)
         // The last plan is the rest of the chain or a replacement, unless there are only callbacks.
         let continuesWorkflow = (try? run.message.body.embed).map { !$0.chain.isEmpty || $0.callbacks.isEmpty } ?? true
         let tokens = await services.resources.tokens.tokens(causedBy: run)
         let cause = MessageInHand(delivery: run.delivery, message: run.message)
-        let isDone = await retrier.untilDone(
+        let end = await retrier.attempt(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
-            "publishing the follow-up tasks of \(run.message.label)"
+            "publishing the follow-up tasks of \(run.message.label)",
+            publishes: true
         ) { isRepeat in
             let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens.repeated : tokens)
-            do {
-                for (index, plan) in plans.enumerated() {
-                    let isStep = continuesWorkflow && index == plans.count - 1
-                    let own = tokens.part("\(index)")
-                    try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: cause, isStep: isStep)
-                }
-            } catch let error as UnsendableSignature {
-                unsendable.withLock { $0 = error.exception }
+            for (index, plan) in plans.enumerated() {
+                let isStep = continuesWorkflow && index == plans.count - 1
+                let own = tokens.part("\(index)")
+                try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: cause, isStep: isStep)
             }
         }
-        if let exception = unsendable.withLock(\.self) { return .impossible(exception) }
-        return isDone ? .confirmed : .givenBack
+        switch end {
+        case .done: return .confirmed
+        case .requeued: return .givenBack
+        case .failed(let error):
+            return .impossible((error as? UnsendableSignature ?? UnsendableSignature(error)).exception)
+        }
     }
 
     /// Stores the end of a task that others wait for, and tells them: its chord, the rest of its chain, its errbacks.
@@ -96,8 +96,8 @@ struct Workflow: WorkerComponent {
     ) async -> Bool {
         let message = cause.message
         guard let embed = try? message.body.embed else { return true }
-        return await retrier.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
-            isRepeat in
+        let operation = "updating the workflow of \(message.label)"
+        return await retrier.untilDone(cause.delivery, isOnlyCopy, operation, publishes: true) { isRepeat in
             var cause = cause
             if isRepeat { (cause.isRepeat, cause.tokens) = (true, cause.tokens.repeated) }
             if let document { try await services.backend?.store(document, for: message) }
@@ -120,7 +120,7 @@ struct Workflow: WorkerComponent {
         for task in FailedChain.tasks(chain) {
             let membership = ChordMembership(task)
             var hasFailed = false
-            if let membership, let stored = try await results?.meta(of: membership.taskID) {
+            if let membership, let stored = try await unlessFinal({ try await results?.meta(of: membership.taskID) }) {
                 hasFailed = stored.status == .failure || stored.status == .revoked
             }
             for unsent in [task] + FailedChain.members(of: task) { try await store(report, for: unsent) }
@@ -187,7 +187,8 @@ struct Workflow: WorkerComponent {
         guard run.message.body.hasEmbed, let embed = try? run.message.body.embed,
             let membership = ChordMembership(run.message, embed)
         else { return true }
-        return await retrier.untilDone(run.delivery, false, "counting \(run.message.label) in its chord") {
+        let operation = "counting \(run.message.label) in its chord"
+        return await retrier.untilDone(run.delivery, false, operation, publishes: true) {
             guard let meta = try await results?.meta(of: run.message.id) else { return }
             let report = WorkflowReport(state: .success, result: JSONWriter.bytes(meta.result))
             let cause = MessageInHand(delivery: run.delivery, message: run.message)

@@ -42,7 +42,8 @@ package struct CheckpointStore: CheckpointLedger {
         let reply = try await client.evaluate(
             CheckpointScripts.write,
             keys: try await keys(id, writer),
-            arguments: [writer.fence, seconds, data, format, bytes.count, writer.after, Self.process, writer.serial]
+            arguments: [writer.fence, seconds, data, format, bytes.count, writer.after, Self.process, writer.serial],
+            whenFull: .useReserve
         )
         if reply.integer == -1 { throw CheckpointError.superseded }
     }

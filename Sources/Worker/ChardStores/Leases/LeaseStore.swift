@@ -126,7 +126,8 @@ struct LeaseStore: LeaseLedger {
         let reply = try await client.evaluateState(
             LeaseScripts.store,
             keys: [results.key(of: lease.taskID), try await locate(lease)],
-            arguments: [bytes, results.expiry ?? 0, began, lease.fence, document.status == .success ? 1 : 0]
+            arguments: [bytes, results.expiry ?? 0, began, lease.fence, document.status == .success ? 1 : 0],
+            whenFull: .useReserve
         )
         return reply.integer != Self.storeRejected
     }

@@ -92,7 +92,8 @@ package struct OnceStore: OnceLedger {
                 "id", step.task.id,
                 "tenant", step.owner.tenant ?? "",
                 "client", step.owner.client ?? "",
-            ]
+            ],
+            whenFull: .useReserve
         )
 
         switch BeginReply(reply) {
@@ -127,7 +128,8 @@ package struct OnceStore: OnceLedger {
         let reply = try await client.evaluate(
             OnceScripts.finish,
             keys: keys(step),
-            arguments: [step.token, results.keys?.encrypt(answer) ?? answer, step.lifetime.milliseconds]
+            arguments: [step.token, results.keys?.encrypt(answer) ?? answer, step.lifetime.milliseconds],
+            whenFull: .useReserve
         )
         await untrack(step)
         return try Ciphertext.decryptIfNeeded(reply.bytes ?? answer)

@@ -9,12 +9,9 @@ import ChardRedis
 extension RevocationStore {
     /// Lists revoked tasks as pending, and drops the oldest ones above the limit.
     func savePending(_ ids: [String], now: Double) async throws {
-        let members = ids.filter(TaskID.isNeverReused).flatMap { [String(now), $0] }
-        guard !members.isEmpty else { return }
-        try await send([
-            RedisCommand("ZADD", key: pendingKey, arguments: members),
-            RedisCommand("ZREMRANGEBYRANK", key: pendingKey, 0, -1 - limit),
-        ])
+        let additions = Self.additions(of: ids.filter(TaskID.isNeverReused), score: now, to: pendingKey)
+        guard !additions.isEmpty else { return }
+        try await send(additions + [RedisCommand("ZREMRANGEBYRANK", key: pendingKey, 0, -1 - limit)])
     }
 
     /// Ends a pending revocation on all workers.

@@ -61,16 +61,23 @@ package struct RevocationStore: Sendable {
 
     /// All in one transaction: add, drop what is too old or too much, and tell.
     private func save(_ members: [String], in key: String, now: Double, news: CeleryValue) async throws {
-        var added: [any RedisArgument] = []
-        for member in members { added += [String(now + lifetime), member] as [any RedisArgument] }
-        let replies = try await results.client.transaction([
-            RedisCommand("ZADD", key: key, arguments: added),
+        let additions = Self.additions(of: members, score: now + lifetime, to: key)
+        let commands = [
             RedisCommand("ZREMRANGEBYSCORE", key: key, "-inf", String(now)),
             RedisCommand("ZREMRANGEBYRANK", key: key, 0, -1 - limit),
             RedisCommand("EXPIRE", key: key, Int(lifetime.rounded(.up)) + 1),
             RedisCommand("PUBLISH", key: idsKey, JSONWriter.bytes(news)),
-        ])
+        ]
+        let replies = try await results.client.transaction(additions + commands)
         if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+    }
+
+    /// Several commands, because a full server runs them in a script, which limits their length.
+    static func additions(of members: [String], score: Double, to key: String) -> [RedisCommand] {
+        stride(from: 0, to: members.count, by: FullServer.maxPairs).map { start in
+            let pairs = members[start...].prefix(FullServer.maxPairs).flatMap { [String(score), $0] }
+            return RedisCommand("ZADD", key: key, arguments: pairs)
+        }
     }
 
     /// What is revoked now, oldest first.

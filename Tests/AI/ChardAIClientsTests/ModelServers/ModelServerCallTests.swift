@@ -75,6 +75,25 @@ struct ModelServerCallTests {
         #expect(answer == .failure(.failed(status: 429, message: "slow down", retryAfter: .seconds(7))))
     }
 
+    @Test func aRequestThatExceedsTheRateLimitByItselfIsRefused() async throws {
+        let message = "Request too large for gpt-4 on tokens per min"
+        let answer = try await ask { _ in Self.refusal("429 Too Many Requests", message) }.answer
+        #expect(answer == .failure(.refused(status: 429, message: message)))
+    }
+
+    @Test func aRequestThatWasNotSentDiffersFromALostConnection() async throws {
+        let lost = try await ask { _ in .init("", closes: true) }.answer
+        #expect(lost == .failure(.connectionLost(CurlTransfer.closed)))
+
+        let error = await #expect(throws: ModelServerError.self) {
+            try await OpenAIServer(address: "http://nobody.invalid").complete(prompt) { _ in }
+        }
+        guard case .unreachable? = error else {
+            Issue.record("not unreachable: \(String(describing: error))")
+            return
+        }
+    }
+
     @Test(arguments: [
         (#"model "m" not found, try pulling it first"#, true), ("The model `m` does not exist.", true),
         ("This is a chat model and not supported in the v1/completions endpoint.", false), ("Not Found", false),

@@ -31,7 +31,7 @@ import Testing
 
     @Test func anIncompleteCallIsAnErrorOfTheRequest() {
         let error = #expect(throws: ModelServerError.self) { try completion([start], finish: "length") }
-        #expect(error?.countsAgainstServer == false)
+        #expect(error.map(isRefusal) == true)
     }
 
     @Test func toolResultsAreLinkedToTheirCalls() {
@@ -61,6 +61,8 @@ import Testing
         (200, "Failed to parse input at pos 22", false), (500, "out of memory", true), (502, "invalid format", true),
     ])
     func serverErrorsAreClassifiedByTheirCause(status: Int, message: String, counts: Bool) {
-        #expect(ModelServerError.reported(status: status, message: message).countsAgainstServer == counts)
+        #expect(isRefusal(ModelServerError.reported(status: status, message: message)) != counts)
     }
+
+    private func isRefusal(_ error: ModelServerError) -> Bool { if case .refused = error { true } else { false } }
 }

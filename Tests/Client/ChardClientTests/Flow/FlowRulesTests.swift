@@ -156,6 +156,7 @@ struct PauseTests {
 struct FlowLineTests {
     @Test(arguments: [
         FlowLine.limit(task: "a b", key: "x=1\ty"), .limit(task: "a", key: ""), .pause("1234"), .stray(7),
+        .overflow(task: "a b"), .overflow(task: ""),
     ])
     func aLineIsReadAsItWasWritten(line: FlowLine) { #expect(FlowLine(line.text) == line) }
 }

@@ -69,6 +69,25 @@ struct HoldStoreTests {
         }
     }
 
+    @Test(arguments: StoreUnderTest.available) func keysGetABoundedSetOfHoldingQueues(kind: StoreUnderTest) async throws
+    {
+        try await kind.use { (store, _, queue) async throws in
+            func assign(_ key: Int, usesReserve: Bool = false) async throws -> Int? {
+                let line = FlowLine.limit(task: "t", key: "\(key)")
+                return try await store.holdingQueueIfFree(of: line, in: queue, usesReserve: usesReserve)
+            }
+            let usual = HoldLimits.holdingQueuesOfLimits
+            let withReserve = HoldLimits.holdingQueuesWithReserve
+            for key in 0..<usual { #expect(try await assign(key) == key) }
+            #expect(try await assign(usual) == nil)
+            #expect(try await assign(7) == 7)
+
+            for key in usual..<withReserve { #expect(try await assign(key, usesReserve: true) == key) }
+            #expect(try await assign(withReserve, usesReserve: true) == nil)
+            #expect(try await store.holdingQueue(of: .overflow(task: "t"), in: queue) == withReserve)
+        }
+    }
+
     @Test(arguments: StoreUnderTest.available) func onlyTheExpectedClaimIsReplaced(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, key) async throws in
             func swap(_ old: Claim?, _ new: Claim) async throws -> ClaimSwap {

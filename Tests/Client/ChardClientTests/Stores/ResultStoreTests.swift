@@ -74,7 +74,7 @@ struct ResultStoreTests {
                 )
                 return try await store.count(part, token: token)
             }
-            try await store.prepare(groups: [], chords: [(group, 1)])
+            try await store.prepare(groups: [], chords: [(group, 1)], isForTask: false)
             try await store.growChord(group)
             #expect(try await count(1, "a") == .incomplete)
             #expect(try await count(1, "b", isFirst: false) == .incomplete)
@@ -90,7 +90,7 @@ struct ResultStoreTests {
     @Test(arguments: StoreUnderTest.available) func aGroupIsSavedUntilItIsDeleted(kind: StoreUnderTest) async throws {
         try await kind.use { (_, store, id) async throws in
             let group = ResultTuple(id: id, children: [ResultTuple(id: "child")])
-            try await store.prepare(groups: [group], chords: [])
+            try await store.prepare(groups: [group], chords: [], isForTask: false)
             #expect(try await store.savedGroup(id) == group)
             try await store.deleteGroup(id)
             #expect(try await store.savedGroup(id) == nil)

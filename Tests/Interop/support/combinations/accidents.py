@@ -60,6 +60,14 @@ def outage(site):
         )
 
 
+def pressure(site):
+    """The tasks that send nothing must finish while the server is full, because only that can drain it."""
+    with site.under_pressure(site.accident.pressure):
+        site.open("gate")
+        site.wait_for_tasks_that_send_nothing()
+        site.note("recovered")
+
+
 def _replace_worker(site):
     if site.run.neighbour != "beside-chard":
         site.start_worker("second").wait_ready(site.WAIT)

@@ -15,6 +15,8 @@ from .table import ENDINGS, FEATURES
 
 def build(folder):
     run, partitions = pickle.loads((folder / "run.pickle").read_bytes())
+    # With `confirm_publish`, an errback blocks its sender until an alarm ends, as under Celery.
+    must_drain = "WORKER" in os.environ and run.accident.endswith("-alarm")
     app = Celery("proj")
     app.conf.update(
         task_acks_late=True,
@@ -25,7 +27,11 @@ def build(folder):
             {case.task: {"queue": case.queue} for case in run.cases if "partition" not in case.features},
         ],
         # With Celery's defaults, a task fails if it sends a message during an outage of the broker.
-        broker_transport_options={"confirm_publish": True, "connect_retries_timeout": None, "interval_max": 1},
+        broker_transport_options={
+            "confirm_publish": not must_drain,
+            "connect_retries_timeout": None,
+            "interval_max": 1,
+        },
         task_publish_retry_policy={"max_retries": None, "interval_start": 0.2, "interval_max": 1},
         # The solo pool must prefetch all tasks before a neighbour can take them.
         worker_prefetch_multiplier=32,

@@ -17,6 +17,9 @@ APP_FEATURES = [name for name, feature in FEATURES.items() if feature.setup]
 TASK_FEATURES = [name for name in FEATURES if name not in APP_FEATURES]
 #: A run has at least this many cases.
 CASES = 6
+#: An alarm would block the broker that the fixed part shares with other tests.
+FIXED_ACCIDENTS = [name for name, accident in ACCIDENTS.items() if not accident.pressure]
+PRESSURES = [name for name in ACCIDENTS if name not in FIXED_ACCIDENTS]
 #: The accidents whose run in the fixed part is on Redis. The others run on RabbitMQ.
 FIXED_ON_REDIS = ("none", "child-killed", "hup")
 
@@ -50,6 +53,11 @@ class Case:
     def waits_for(self):
         rows = [ENDINGS[self.ending], *(FEATURES[name] for name in self.features)]
         return {server for row in rows for server in row.waits_for}
+
+    @property
+    def sends_nothing(self):
+        ending = ENDINGS[self.ending]
+        return not (SENDERS[self.sender].is_workflow or ending.is_published or "broker" in ending.waits_for)
 
     def ending_of(self, tag):
         return "success" if tag == self.tags[-1] else self.ending
@@ -115,9 +123,14 @@ def required():
 
 @functools.cache
 def runs():
-    missing = required()
+    """The pressures are planned apart, so that the other runs, and the fixed part with them, need none of theirs."""
+    under_pressure = {two for two in required() if {*two} & {*PRESSURES}}
+    return _plan(FIXED_ACCIDENTS, required() - under_pressure) + _plan(PRESSURES, under_pressure)
+
+
+def _plan(accidents, missing):
     planned = []
-    for index, accident in enumerate(ACCIDENTS):
+    for index, accident in enumerate(accidents):
         # A greedy choice favours the first run of an accident, so the pools take turns at being first.
         pools = list(POOLS)
         for pool in pools[index % len(pools) :] + pools[: index % len(pools)]:
@@ -130,14 +143,21 @@ def runs():
 
 
 def all_runs():
-    return [replace(run, broker=broker) for broker in BROKERS for run in runs()]
+    everywhere = [replace(run, broker=broker) for broker in BROKERS for run in runs()]
+    return [_with_safe_neighbour(run) for run in everywhere if (run.accident, run.broker) != ("disk-alarm", "on-redis")]
+
+
+def _with_safe_neighbour(run):
+    """On a full Redis, Celery's worker loses the messages that it takes, and the results that it should store."""
+    fills_redis = run.accident == "redis-full" or (run.accident, run.broker) == ("memory-alarm", "on-redis")
+    return replace(run, neighbour="beside-chard") if fills_redis and run.neighbour == "beside-celery" else run
 
 
 def fixed_runs():
-    """The part for `make test-all`: one run for each accident, chosen to cover the most pairs."""
+    """The part for `make test-all`: one run for each of its accidents, chosen to cover the most pairs."""
     chosen = []
     missing = required()
-    for accident in ACCIDENTS:
+    for accident in FIXED_ACCIDENTS:
         seen = {value for run in chosen for value in run.values}
         candidates = [run for run in runs() if run.accident == accident]
         chosen.append(max(candidates, key=lambda run: (len({*run.values} - seen), len(run.covered() & missing))))
@@ -189,7 +209,7 @@ def _fill(planned, chance):
         run.cases.append(case)
 
     twos = list(itertools.combinations(TASK_FEATURES, 2))
-    for accident in ACCIDENTS:
+    for accident in dict.fromkeys(run.accident for run in planned):
         own = [run for run in planned if run.accident == accident and run.neighbour != "beside-celery"]
         for two in chance.sample(twos, len(twos)):
             able = [run for run in own if POOLS[run.pool].is_concurrent]

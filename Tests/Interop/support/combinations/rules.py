@@ -52,6 +52,17 @@ class Subject:
         has_successor = self.case.sender == "chord" or self.case.sender == "chain" and outcome.state == "SUCCESS"
         return not has_successor or outcome.successor in FINAL
 
+    def unhindered(self):
+        """The tags of the tasks that a full server must not delay."""
+        if not (self.accident.pressure and self.case.sends_nothing and self.case in self.run.held):
+            return []
+        # A session is the app's own data, which a full Redis refuses.
+        if self.accident.pressure == "redis" and "session" in self.case.features:
+            return []
+        # The later tasks may be paused, or prefetched behind a task that sends.
+        may_queue = self.run.pool == "solo" or self.run.neighbour == "beside-celery" and self.case.queue == "shared"
+        return self.case.tags[:1] if may_queue or "pause" in self.case.features else self.case.tags
+
     def ending(self, tag):
         return self.run.row(self.case.ending_of(tag))
 
@@ -175,6 +186,11 @@ def only_rejected_tasks_are_dead_letters(it):
         yield f"{tag} was rejected, but is not a dead letter"
 
 
+def runs_under_pressure(it):
+    for line in it.ledger.find("stalled", it.case.key):
+        yield f"{line.tag} sends nothing, but has not finished while the server was full"
+
+
 GENERAL = (
     ends_with_a_true_result,
     ends_once,
@@ -182,6 +198,7 @@ GENERAL = (
     no_effect_is_lost,
     workflow_continues,
     only_rejected_tasks_are_dead_letters,
+    runs_under_pressure,
 )
 
 

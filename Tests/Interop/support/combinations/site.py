@@ -20,6 +20,7 @@ from ..outbox import Outbox
 from ..proc import is_alive
 from ..process import WorkerProcess
 from ..proxy import FaultProxy
+from ..redis_memory import full
 from ..services import ROOT
 from ..signers import Signer
 from ..waiting import eventually
@@ -168,6 +169,33 @@ class Site:
             self._proj.bare.forget()
         self._can_terminate = True
 
+    @contextlib.contextmanager
+    def under_pressure(self, kind):
+        if kind == "redis":
+            pressure = full(self._redis)
+        else:
+            pressure = full(self._redis_broker.client) if self._redis_broker else self._services.alarm(kind)
+        # A revocation is a message too.
+        self._can_terminate = kind == "redis"
+        with pressure:
+            yield
+        self._can_terminate = True
+
+    def wait_for_tasks_that_send_nothing(self):
+        """Also until the others have left the gate, so that they meet the full server."""
+
+        def stalled():
+            subjects = [rules.Subject(self.run, case, self.ledger()) for case in self.run.cases]
+            return [tag for subject in subjects for tag in subject.unhindered() if tag in subject.unfinished()]
+
+        def have_left():
+            return all(one.line("leaving") for one in self.running() if one.line("gate"))
+
+        # Asking for the outcome of a process sends a message.
+        self._settle(lambda: have_left() and not stalled(), asks_for=stalled)
+        for tag in stalled():
+            self.note("stalled", tag=tag)
+
     # Programs
 
     def configure(self):
@@ -206,7 +234,9 @@ class Site:
 
     def start_worker(self, name):
         # The first two tasks of each case may wait at the gate while others must still start.
-        slots = 2 * len(self.run.cases) + 1 if POOLS[self.run.pool].is_concurrent else 1
+        # Under pressure, all three may wait for the server.
+        waiting = 3 if self.accident.pressure else 2
+        slots = waiting * len(self.run.cases) + 1 if POOLS[self.run.pool].is_concurrent else 1
         queues = "shared,own,ai.tasks" if self.run.has("partition") else "shared,own"
         broker = {"CELERY_BROKER_URL": self._proxy.url} if self._proxy else {}
         # Only the prefork pool can overlap, so the runs with the other pools have HUP's default.
@@ -347,13 +377,13 @@ class Site:
         firsts = [case.tags[0] for case in paused if SENDERS[case.sender].keeps_order]
         return not self._unfinished(others) and all(tag not in unfinished or ledger.find("end", tag) for tag in firsts)
 
-    def _settle(self, condition):
+    def _settle(self, condition, asks_for=None):
         """Returns false after the timeout, so that the rules can say which task is missing."""
         end = time.monotonic() + self.WAIT
 
         def look():
             self._terminate()
-            self._look(self._unfinished(self.run.cases))
+            self._look(asks_for() if asks_for else self._unfinished(self.run.cases))
             return condition() or time.monotonic() > end
 
         eventually(look, 2 * self.WAIT, 0.2)

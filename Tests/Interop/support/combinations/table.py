@@ -35,6 +35,8 @@ class Ending:
     #: Whether a duplicate gets the same state. Otherwise it is revoked.
     is_shared: bool = True
     waits_for: tuple[str, ...] = ()
+    #: The worker publishes a message for the task after its code has ended.
+    is_published: bool = False
 
 
 @dataclass(frozen=True)
@@ -44,6 +46,8 @@ class Accident:
     repeats: bool = False
     #: The server that is unavailable meanwhile.
     server: str = ""
+    #: What is full meanwhile: the broker's "memory" or "disk", or "redis", the result backend.
+    pressure: str = ""
 
 
 @dataclass(frozen=True)
@@ -90,8 +94,8 @@ ENDINGS = {
     "failure": Ending(steps.fail, "FAILURE", "error of {}"),
     "retry": Ending(steps.retry, "SUCCESS", "second attempt of {}", waits_for=BOTH),
     "replace": Ending(steps.replace, "SUCCESS", "replacement of {}", is_shared=False, waits_for=BOTH),
-    "reject": Ending(steps.reject, "FAILURE", "rejection of {}"),
-    "requeue": Ending(steps.requeue, "SUCCESS", "result of {}"),
+    "reject": Ending(steps.reject, "FAILURE", "rejection of {}", is_published=True),
+    "requeue": Ending(steps.requeue, "SUCCESS", "result of {}", is_published=True),
     "ignore": Ending(steps.ignore, "PENDING", is_shared=False),
     "time-limit": Ending(steps.hang, "FAILURE", "TimeLimitExceeded", {"time_limit": 4}),
     "terminate": Ending(steps.hang, "REVOKED", waits_for=BROKER),
@@ -107,6 +111,10 @@ ACCIDENTS = {
     "warm-shutdown": Accident(accidents.shut_down),
     "broker-restart": Accident(accidents.outage, repeats=True, server="broker"),
     "redis-restart": Accident(accidents.outage, server="redis"),
+    "redis-full": Accident(accidents.pressure, pressure="redis"),
+    # A Redis broker reaches its `maxmemory` instead.
+    "memory-alarm": Accident(accidents.pressure, pressure="memory"),
+    "disk-alarm": Accident(accidents.pressure, pressure="disk"),
 }
 
 POOLS = {"prefork": Pool(), "threads": Pool(), "gevent": Pool(), "solo": Pool(is_concurrent=False)}
@@ -114,7 +122,7 @@ POOLS = {"prefork": Pool(), "threads": Pool(), "gevent": Pool(), "solo": Pool(is
 #: Not "celery", which is a sender. All names in this file are distinct.
 NEIGHBOURS = ("alone", "beside-chard", "beside-celery")
 
-#: The whole plan runs on each.
+#: The whole plan runs on each, except that Redis has no disk alarm.
 BROKERS = ("on-rabbitmq", "on-redis")
 
 #: What the manual does not promise under Celery's worker. Such tasks have a queue that only Chard workers consume.

@@ -51,6 +51,7 @@ struct ExecutionTests {
             },
         ]
         for body in bodies { #expect(try await outcome(retries: 99, body) == plain) }
+        #expect(try await outcome(retries: 99, stop: .shutdown, bodies[0]) == plain)
         let handled = try await outcome { _ in
             do { throw Throttled(.seconds(7)) } catch is Throttled { return [] }
         }

@@ -60,6 +60,8 @@ struct QueueFactsTests {
             (PrefetchFacts(configured: 8, slots: 2, kept: 1), 9),
             (PrefetchFacts(configured: 8, slots: 2, kept: 5), 16),
             (PrefetchFacts(configured: 8, slots: 2, kept: 3, narrowWindow: 1), 5),
+            (PrefetchFacts(configured: 64, slots: 8, readAhead: 4), 64),
+            (PrefetchFacts(configured: 64, slots: 8, narrowWindow: 8, readAhead: 4), 12),
             (PrefetchFacts(configured: 65_535, slots: 2, kept: 1), 65_535),
         ]
         for (facts, window) in table { #expect(facts.window == window, "\(facts)") }

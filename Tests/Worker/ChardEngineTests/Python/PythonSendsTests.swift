@@ -96,6 +96,25 @@ struct PythonSendsTests {
         #expect(broker.queues == [["a"]])
     }
 
+    @Test(arguments: [true, false])
+    func anAlarmEndsTheWaitForANextStepButNotItsSending(isRouted: Bool) async throws {
+        let broker = ScriptedBroker()
+        let alarm = BrokerAlarm()
+        let sends = PythonSends(broker, alarm: alarm)
+        #expect(try await sends.publishContinuation { false } == false)
+
+        alarm.setActive(true)
+        let reply = try await sends.publishContinuation {
+            _ = await broker.publish([])
+            return .bool(isRouted)
+        }
+        #expect(reply == true && !sends.isDone)
+
+        broker.confirms.open()
+        await sends.waitUntilDone()
+        #expect(sends.unsentContinuation == (isRouted ? nil : "no queue is bound to its exchange"))
+    }
+
     @Test func aMissingQueueIsDeclaredOnceForAllItsMessages() async throws {
         let broker = ScriptedBroker(["a": [.unroutable, .unroutable]])
         try await send(to: ["a", "a"], with: broker).confirm()

@@ -15,6 +15,8 @@ struct SchedulerTable {
         case refuse(Scheduler.Refusal)
         /// For the oldest fetch that has had no answer. Nil if the holding queue is empty.
         case fetched(Int?)
+        /// For the oldest fetch, a message of this line from an overflow queue. Its number is also its position.
+        case fetchedOverflow(Int, FlowLine)
         /// The oldest running task ends, and gives back its concurrency slot.
         case end
         /// All that was on its way arrives in holding queue 0.
@@ -69,6 +71,11 @@ struct SchedulerTable {
             let fetch = fetches.removeFirst()
             let result = number.map { Scheduler.FetchResult.message(entry($0)) } ?? .nothing
             return proceed(.fetched(fetch, result), lane: fetch.key.lane)
+        case .fetchedOverflow(let number, let line):
+            let fetch = fetches.removeFirst()
+            let position = OverflowIndex.Position(priority: 0, time: Int64(number))
+            let message = OverflowMessage(entry: entry(number), line: line, position: position)
+            return proceed(.fetched(fetch, .overflow(message)), lane: fetch.key.lane)
         case .end:
             guard !running.isEmpty else { return ["no task runs"] }
             let (lane, slot, contest) = running.removeFirst()
@@ -149,6 +156,12 @@ struct SchedulerTable {
             parking.append((key, entries.count))
             return "park " + entries.map { "\($0.index)" }.joined(separator: " ")
         case .requeue(let entries, _): return "requeue " + entries.map { "\($0.index)" }.joined(separator: " ")
+        case .delaysEnded(let messages, _):
+            return messages.map { "\($0.goesToTurnQueue ? "move" : "due") \($0.entry.index)" }.joined(separator: ", ")
+        case .reserve: return "reserve"
+        case .promote(let entries, let key):
+            parking.append((key, entries.count))
+            return "promote " + entries.map { "\($0.index)" }.joined(separator: " ")
         case .close: return "close"
         case .free: return "free"
         case .changePrefetch(let count, _): return count > 0 ? "widen" : "narrow"

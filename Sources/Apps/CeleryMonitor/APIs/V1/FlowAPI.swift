@@ -21,7 +21,7 @@ enum FlowAPI: API {
                 ("since", "string"),
                 ("until", "string?"),
             ]),
-            more: ["rules": ["type": "array"], "lines": ["type": "array"]]
+            more: ["rules": ["type": "array"], "lines": ["type": "array"], "bottlenecks": ["type": "array"]]
         )
     )
 
@@ -33,11 +33,17 @@ enum FlowAPI: API {
         let pauses = try await shown.pauses()
         let rules = try await flow.rules()
         let lines = try await shown.lines().filter { $0.task != nil }
+        let bottlenecks = try await flow.bottlenecks().sorted { $0.key < $1.key }
         return .json([
             "pauses": .array(pauses.map(value)),
             "rules": .array(rules.map { ["task": .string($0.task), "definition": .string($0.definition)] }),
             "lines": .array(lines.map { value($0, in: snapshot) }),
+            "bottlenecks": .array(bottlenecks.flatMap { queue, servers in servers.map { value($0, of: queue) } }),
         ])
+    }
+
+    private static func value(_ bottleneck: Bottleneck, of queue: String) -> CeleryValue {
+        ["queue": .string(queue), "server": .string(bottleneck.server), "cause": .string(bottleneck.cause.rawValue)]
     }
 
     private static func value(_ line: FlowControl.Line, in snapshot: BrokerPicture) -> CeleryValue {

@@ -19,7 +19,7 @@ enum QueuesAPI: API {
                 ("delivered", "number?"), ("acknowledged", "number?"), ("oldest", "number?"), ("leader", "string?"),
                 ("members", "array"), ("policy", "string?"), ("bytes", "integer?"), ("priority", "integer?"),
                 ("is_paused", "boolean"), ("paused", "integer"), ("waiting_for_slot", "integer"),
-                ("waiting_for_rate_limit", "integer"),
+                ("waiting_for_rate_limit", "integer"), ("waiting_for_server", "integer"),
             ]),
             more: ["time": ["type": "number"], "problem": ["type": ["string", "null"]]]
         )
@@ -46,6 +46,7 @@ enum QueuesAPI: API {
             "is_paused": .bool(queue.isPaused), "paused": .int(held.paused),
             "waiting_for_slot": .int(held.waitingForSlot),
             "waiting_for_rate_limit": .int(held.waitingForRate),
+            "waiting_for_server": .int(held.waitingForServer),
         ]
         fields["delayed"] = queue.delayed.map(CeleryValue.int)
         return .map(fields)

@@ -41,7 +41,10 @@ extension Dependency {
                     _ = try await client.askAll(RedisCommand("PING"), timeout: timeout)
                 }
                 // With XX nothing is stored, but Redis rejects the command whenever it rejects writes.
-                if let key { _ = try await client.send(RedisCommand("SET", key: key, "1", "XX"), timeout: timeout) }
+                if let key {
+                    let probe = RedisCommand("SET", key: key, "1", "XX")
+                    _ = try await client.send(probe, timeout: timeout, whenFull: .reject)
+                }
                 let lacking = try await missing(timeout)
                 return lacking.isEmpty ? .ok() : denied(name, "Missing: \(lacking.joined(separator: ", ")).")
             } catch let error as RedisError {

@@ -30,6 +30,11 @@ struct FlowList: AsyncParsableCommand {
         var rulesTable = TextTable("task", "rules")
         for rule in rules { rulesTable.add(rule.task, rule.definition) }
 
+        var serversTable = TextTable("server", "state", "queue")
+        for (queue, servers) in try await FlowControl(celery).bottlenecks().sorted(by: { $0.key < $1.key }) {
+            for bottleneck in servers { serversTable.add(bottleneck.server, bottleneck.cause.rawValue, queue) }
+        }
+
         // One more claim than is shown reveals whether the list is complete.
         let claims = try await flow.claims(limit: Self.maxClaims + 1)
         var claimsTable = TextTable("task", "key", "id", "state", "seconds", "queue")
@@ -43,6 +48,7 @@ struct FlowList: AsyncParsableCommand {
             held: heldTable,
             rules: rulesTable,
             waiting: waitingTable,
+            servers: serversTable,
             claims: claimsTable
         )
         if claims.count > Self.maxClaims { output.note("only \(Self.maxClaims) claims are listed") }
@@ -87,12 +93,20 @@ struct FlowList: AsyncParsableCommand {
         }
     }
 
-    private func show(pauses: TextTable, held: TextTable, rules: TextTable, waiting: TextTable, claims: TextTable) {
+    private func show(
+        pauses: TextTable,
+        held: TextTable,
+        rules: TextTable,
+        waiting: TextTable,
+        servers: TextTable,
+        claims: TextTable
+    ) {
         if output.json {
             let report: CeleryValue = .map([
                 "pauses": pauses.value,
                 "rules": rules.value,
                 "waiting": waiting.value,
+                "servers": servers.value,
                 "held": held.value,
                 "claims": claims.value,
             ])
@@ -104,6 +118,7 @@ struct FlowList: AsyncParsableCommand {
             (title: "Held by a pause", table: held),
             (title: "Set at run time", table: rules),
             (title: "Waiting for a limit", table: waiting),
+            (title: "Servers that tasks wait for", table: servers),
             (title: "Claims of unique tasks", table: claims),
         ]
         if sections.allSatisfy(\.table.isEmpty) {

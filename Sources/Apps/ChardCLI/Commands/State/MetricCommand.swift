@@ -18,7 +18,10 @@ struct MetricCommand: AsyncParsableCommand {
     )
 
     struct Increment: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Add to a counter and print its total.")
+        static let configuration = CommandConfiguration(
+            commandName: "increment",
+            abstract: "Add to a counter and print its total."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption
@@ -38,6 +41,7 @@ struct MetricCommand: AsyncParsableCommand {
 
     struct Read: StateSubcommand {
         static let configuration = CommandConfiguration(
+            commandName: "read",
             abstract: "Print a counter's total, and with --json each node's share.",
             aliases: ["get"]
         )
@@ -52,6 +56,7 @@ struct MetricCommand: AsyncParsableCommand {
 
     struct Delete: StateSubcommand {
         static let configuration = CommandConfiguration(
+            commandName: "delete",
             abstract: "Delete a counter.",
             discussion: "A running worker that has added to it restores its own share with its next increment."
         )
@@ -69,7 +74,10 @@ struct MetricCommand: AsyncParsableCommand {
     }
 
     struct Watch: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Print each change as it happens.")
+        static let configuration = CommandConfiguration(
+            commandName: "watch",
+            abstract: "Print each change as it happens."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption

@@ -23,7 +23,10 @@ struct WeightsCommand: AsyncParsableCommand {
     private static let noun = "model"
 
     struct Store: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Store a file as a model's new version.")
+        static let configuration = CommandConfiguration(
+            commandName: "store",
+            abstract: "Store a file as a model's new version."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption
@@ -42,7 +45,10 @@ struct WeightsCommand: AsyncParsableCommand {
     }
 
     struct Load: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Write a model's weights to a file.")
+        static let configuration = CommandConfiguration(
+            commandName: "load",
+            abstract: "Write a model's weights to a file."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption
@@ -62,7 +68,10 @@ struct WeightsCommand: AsyncParsableCommand {
     }
 
     struct Info: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Print the version and size of a model's weights.")
+        static let configuration = CommandConfiguration(
+            commandName: "info",
+            abstract: "Print the version and size of a model's weights."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption
@@ -75,7 +84,10 @@ struct WeightsCommand: AsyncParsableCommand {
     }
 
     struct Delete: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Delete a model's weights. This cannot be undone.")
+        static let configuration = CommandConfiguration(
+            commandName: "delete",
+            abstract: "Delete a model's weights. This cannot be undone."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption
@@ -89,7 +101,10 @@ struct WeightsCommand: AsyncParsableCommand {
     }
 
     struct Watch: StateSubcommand {
-        static let configuration = CommandConfiguration(abstract: "Print each change as it happens.")
+        static let configuration = CommandConfiguration(
+            commandName: "watch",
+            abstract: "Print each change as it happens."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
         @OptionGroup var output: JSONOption

@@ -1,1 +1,0 @@
-../../../../python/chard_worker/_common/lua/full_server.lua

@@ -1,0 +1,1 @@
+../../../../python/chard_worker/_common/lua/ignore_maxmemory.lua
