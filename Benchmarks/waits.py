@@ -14,6 +14,7 @@ import argparse
 import bisect
 import itertools
 import os
+import random
 import signal
 import sys
 import time
@@ -177,6 +178,15 @@ def no_ops(trial: Trial, scale: float, task: str, count: int, key: Callable[[int
     return Result(len(keys) / trial.drain(), "tasks/s", f"{len(keys):,} tasks, {len(set(keys)):,} keys")
 
 
+def parked_keys(trial: Trial, scale: float) -> Result:
+    """Each key has three tasks, in a random order, and may start one in 30 s. So its other two are parked."""
+    keys = [str(key) for key in range(scaled(1000, scale))] * 3
+    random.Random(1).shuffle(keys)
+    for key in keys:
+        trial.send("throttled_per_key", key)
+    return Result(trial.drain(), "s in all", f"{len(keys):,} tasks, {len(set(keys)):,} keys")
+
+
 def long_chain(trial: Trial, scale: float) -> Result:
     steps = [trial.app.signature("plain", ("step", 0, None), immutable=True) for _ in range(scaled(100, scale))]
     trial.send_signature(chain(steps, app=trial.app))
@@ -212,6 +222,7 @@ ROWS = {
         partial(no_ops, task="fair_and_throttled", count=10_000),
         needs_chard=True,
     ),
+    "parked-keys": Row("three tasks for each of 1,000 keys, throttled to one in 30 s", parked_keys, needs_chard=True),
     "no-op": Row("no-op tasks without a limit", partial(no_ops, task="plain", count=1500)),
     "chain": Row("a chain of 100 no-op tasks", long_chain),
     "large-arguments": Row("tasks with 5 MB of arguments", partial(large_messages, argument_size=5_000_000)),

@@ -1,13 +1,13 @@
 """What a soak does differently on RabbitMQ and on Redis: sending, counting messages, and reading dead letters."""
 import contextlib
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from urllib.error import URLError
 from urllib.parse import urlsplit
 
 import amqp
 import pika
-from jobs import MAIN, ONCE, PYTHON, Message
+from jobs import QUEUES, Message
 from redis import Redis
 from redis.backoff import NoBackoff
 from redis.exceptions import RedisError
@@ -15,8 +15,12 @@ from redis.retry import Retry
 from support.broker import Bare
 from support.management import Management, quoted
 from support.redis_bare import RedisBare, decoded, encoded
+from support.redis_memory import full
 from support.services import Services
 from support.waiting import eventually
+
+#: Contexts in which a server refuses new data, by the names of these faults.
+WaysToFill = dict[str, Callable[[], contextlib.AbstractContextManager[None]]]
 
 
 class Channel:
@@ -78,7 +82,6 @@ class RabbitMQ:
     def __init__(self, services: Services, kind: str | None) -> None:
         self.services = services
         self.url = services.broker
-        self.channel = Channel(self.url)
         self.bare = Bare(self.url)
         self.version = services.output("ctl", "version").strip()
         self.queue_settings = {"type": kind or ("quorum" if int(self.version.split(".")[0]) >= 4 else "classic")}
@@ -112,8 +115,15 @@ class RabbitMQ:
             for connection in management.connections():
                 management.call("DELETE", f"/connections/{quoted(connection['name'])}", missing=None)
 
-    def alarm(self) -> contextlib.AbstractContextManager[None]:
-        return self.services.alarm("memory")
+    def new_channel(self) -> Channel:
+        return Channel(self.url)
+
+    def ways_to_fill(self) -> WaysToFill:
+        return {
+            "memory alarm": lambda: self.services.alarm("memory"),
+            "disk alarm": lambda: self.services.alarm("disk"),
+            "full redis": lambda: full(Redis.from_url(self.services.backend, socket_timeout=30)),
+        }
 
 
 class RedisChannel:
@@ -149,7 +159,6 @@ class RedisBroker:
     def __init__(self, services: Services) -> None:
         self.services = services
         self.url = services.backend
-        self.channel = RedisChannel(self.url)
         self.bare = RedisBare(self.url)
         self.queue_settings: dict[str, str] = {}
         self.admin = Redis.from_url(self.url, socket_timeout=30)
@@ -163,7 +172,7 @@ class RedisBroker:
         """Held and delayed messages, and those of all queues but the dead letters."""
         def count() -> list[int] | None:
             with contextlib.suppress(RedisError), self.bare.client.pipeline() as transaction:
-                for queue in {MAIN, ONCE, PYTHON, *self.bare.queues()}:
+                for queue in {*QUEUES, *self.bare.queues()}:
                     if not queue.endswith((".dead", ".pidbox")):
                         for key in self.bare.lists(queue):
                             transaction.llen(key)
@@ -183,15 +192,11 @@ class RedisBroker:
             for kind in ("pubsub", "normal"):
                 self.admin.client_kill_filter(_type=kind, skipme=True)
 
-    @contextlib.contextmanager
-    def alarm(self) -> Iterator[None]:
-        """The server is full meanwhile."""
-        before = self.admin.config_get("maxmemory")["maxmemory"]
-        self.admin.config_set("maxmemory", 1)
-        try:
-            yield
-        finally:
-            self.admin.config_set("maxmemory", before)
+    def new_channel(self) -> RedisChannel:
+        return RedisChannel(self.url)
+
+    def ways_to_fill(self) -> WaysToFill:
+        return {"full redis": lambda: full(self.admin)}
 
 
 Broker = RabbitMQ | RedisBroker

@@ -1,4 +1,5 @@
 """The faults that a soak injects into workers and servers, one at a time, chosen from a seed."""
+import itertools
 import random
 import signal
 import threading
@@ -8,25 +9,33 @@ from collections.abc import Callable
 
 from brokers import Broker
 from fleet import PythonWorker, Worker, kill
+from pressure import Pressure
 from redis.exceptions import RedisError
 
 
 class Faults(threading.Thread):
-    def __init__(self, workers: list[Worker], broker: Broker, seed: int, pause: float) -> None:
+    def __init__(self, workers: list[Worker], broker: Broker, pressure: Pressure, seed: int, pause: float,
+                 words: list[str]) -> None:
+        """With `words`, it injects only the faults that have one of them in their name, and in turn."""
         super().__init__(daemon=True)
         self.workers = workers
         self.services = broker.services
         self.pause = pause
         self.broker = broker
         self.rng = random.Random(f"{seed}.troubles")
-        self.kinds: dict[Callable[[], None], int] = {
+        weights: dict[Callable[[], None], int] = {
             self.kill_worker: 5, self.restart_worker: 4, self.freeze_worker: 3, self.hang_up: 2, self.end_log_reader: 2,
             self.cut_connections: 4, self.restart_broker: 1, self.kill_broker: 1, self.restart_redis: 1,
-            self.freeze_redis: 1, self.raise_alarm: 2,
+            self.freeze_redis: 1,
         }
         self.python_workers = [worker for worker in workers if isinstance(worker, PythonWorker)]
         if self.python_workers:
-            self.kinds |= {self.kill_child: 4, self.kill_all_children: 3, self.kill_loader: 4, self.reload_app: 4}
+            weights |= {self.kill_child: 4, self.kill_all_children: 3, self.kill_loader: 4, self.reload_app: 4}
+        self.kinds = {fault.__name__.replace("_", " "): fault for fault in weights} | pressure.faults
+        self.weights = [weights.get(fault, 1) for fault in self.kinds.values()]
+        selected = [name for name in self.kinds if any(word in name for word in words)]
+        assert selected or not words, f"--faults matches none of these: {', '.join(self.kinds)}"
+        self.selected = itertools.cycle(selected)
         self.done = Counter[str]()
         self.error: Exception | None = None
         self.between_faults = threading.Lock()
@@ -34,14 +43,13 @@ class Faults(threading.Thread):
 
     def run(self) -> None:
         while not self.ending.wait(self.rng.uniform(0.5, 1.5) * self.pause):
-            fault = self.rng.choices(list(self.kinds), list(self.kinds.values()))[0]
+            name = next(self.selected, None) or self.rng.choices(list(self.kinds), self.weights)[0]
             with self.between_faults:
-                name = fault.__name__.replace("_", " ")
                 print(f"  {time.strftime('%H:%M:%S')} {name}", flush=True)
                 self.done[name] += 1
                 try:
-                    fault()
-                except (AssertionError, OSError, RedisError) as error:       # a server that did not come back
+                    self.kinds[name]()
+                except (AssertionError, OSError, RedisError) as error:       # a server or the work did not come back
                     self.error = error
                     return
 
@@ -110,10 +118,6 @@ class Faults(threading.Thread):
         self.services("freeze", "redis")
         time.sleep(self.rng.choice([1, 5, 12]))
         self.services("thaw", "redis")
-
-    def raise_alarm(self) -> None:
-        with self.broker.alarm():
-            time.sleep(self.rng.choice([2, 6]))
 
     def end(self) -> None:
         self.ending.set()

@@ -7,13 +7,13 @@ from collections import Counter
 from dataclasses import dataclass
 
 from brokers import Broker
-from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY, REJECTED, Job, Jobs
+from jobs import EARLY, PYTHON_EARLY, QUEUES, REJECTED, Job, Jobs
 from redis import Redis
 from redis.exceptions import RedisError
 from support.ledger import key
 
 ENDS = {b"SUCCESS", b"FAILURE", b"REVOKED"}
-REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|OutOfMemoryError|TimeoutError")
+REDIS_ERRORS = re.compile("BusyLoadingError|ConnectionError|TimeoutError")
 
 
 @dataclass
@@ -28,12 +28,12 @@ class Ledger(threading.Thread):
     #: The most unfinished tasks. Above that, sending pauses.
     MOST_OPEN = 20_000
 
-    def __init__(self, broker: Broker, seed: int, rate: float, has_python: bool) -> None:
+    def __init__(self, broker: Broker, seed: int, rate: float, queues: list[str]) -> None:
         super().__init__(daemon=True)
         self.redis = Redis.from_url(broker.services.backend, socket_timeout=20)
-        self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord, has_python)
+        self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord, queues)
         self.broker = broker
-        self.channel = broker.channel
+        self.channel = broker.new_channel()
         self.bare = broker.bare
         self.rate = rate
         self.open: dict[str, Open] = {}
@@ -99,7 +99,7 @@ class Ledger(threading.Thread):
                 if state.split(b'"')[0] in ENDS and self.open[one].kind not in REJECTED:
                     counter = self.finished if state == b"SUCCESS" else self.counter_of_failure(one)
                     counter[self.open.pop(one).kind] += 1
-        for queue in (MAIN, ONCE, PYTHON):
+        for queue in QUEUES:
             self.take_dead(f"{queue}.dead")
 
     def counter_of_failure(self, task_id: str) -> Counter[str]:

@@ -4,9 +4,11 @@ Ends with status 0 when each task that the broker accepted has finished or is a 
 acknowledged early may end with its child or its worker, and only a Python chord may fail because Redis is unavailable.
 """
 import argparse
+import contextlib
 import itertools
 import os
 import random
+import subprocess
 import sys
 import tempfile
 import time
@@ -19,10 +21,13 @@ import pika  # noqa: E402
 from brokers import Broker, RabbitMQ, RedisBroker  # noqa: E402
 from faults import Faults  # noqa: E402
 from fleet import PythonWorker, Worker  # noqa: E402
-from jobs import EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
+from jobs import BUILT_IN, DRAIN, EARLY, MAIN, ONCE, PYTHON, PYTHON_EARLY  # noqa: E402
 from ledger import Ledger  # noqa: E402
+from mocks import MODEL, Mock  # noqa: E402
+from pressure import Pressure  # noqa: E402
 from redis.exceptions import RedisError  # noqa: E402
 from support import catalogue  # noqa: E402
+from support.ports import own_port  # noqa: E402
 from support.services import Services  # noqa: E402
 from support.waiting import eventually  # noqa: E402
 
@@ -39,6 +44,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--workers", type=int, default=3, help="with Swift tasks only")
     parser.add_argument("--python-workers", type=int, default=2,
                         help="that run a Python app, with the prefork and the threads pool in turn")
+    parser.add_argument("--built-in-workers", type=int, default=2,
+                        help="whose tasks call a mock of a model server and of a vector store")
+    parser.add_argument("--faults", nargs="+", default=[], metavar="WORD",
+                        help="only the troubles with one of these words in their name, in turn")
     parser.add_argument("--pause", type=float, default=8, help="seconds between two troubles, on average")
     parser.add_argument("--redis", action="store_true", help="the result backend's Redis is also the broker")
     parser.add_argument("--type", choices=["classic", "quorum"],
@@ -97,6 +106,32 @@ def start_python_workers(folder: Path, broker: Broker, count: int) -> list[Pytho
             for number, pool in zip(range(1, count + 1), itertools.cycle(["prefork", "threads"]))]
 
 
+def start_drainer(folder: Path, broker: Broker) -> Worker:
+    queues = {DRAIN: catalogue.queue(["examples.*"], **broker.queue_settings, concurrency=4, prefetch=4)}
+    config = catalogue.write(folder / "drain.yaml", queues, tasks={"examples.append": {"concurrency": 1}})
+    command = [os.environ["CHARD_WORKER"], "--config", str(config), "-b", broker.url,
+               "--result-backend", broker.services.backend, "-l", "warning", "-n", "drainer@%h"]
+    return Worker(command, folder / "drainer.log")
+
+
+def start_built_in_workers(folder: Path, broker: Broker, mocks: dict[str, Mock], count: int) -> list[Worker]:
+    """With the stack's 24 slots and its time limits, but without retries."""
+    queue = catalogue.queue(["ai.inference.*", "data.processing.*"], **broker.queue_settings, max_deliveries=50,
+                            concurrency=max(24 // count, 1), soft_time_limit=30, time_limit=60,
+                            retry={"max_retries": 0})
+    config = catalogue.write(
+        folder / "built-in.yaml", {BUILT_IN: queue},
+        inference={"instances": [f"http://{mocks['model server'].address}"], "embedding_model": MODEL},
+        vectors={"stores": {"one": {"url": f"chroma://{mocks['vector store'].address}"}}},
+        shards={"servers": {"a": {"url": broker.services.url("postgres1"), "tenants": "0..99"}}})
+    subprocess.run([os.environ["CHARD"], "shards", "migrate", "--config", config], check=True,
+                   stdout=subprocess.DEVNULL)
+    command = [os.environ["CHARD"], "worker", "--config", str(config), "-b", broker.url,
+               "--result-backend", broker.services.backend, "-l", "warning"]
+    return [Worker([*command, "-n", f"built-in{number}@%h"], folder / f"built-in-{number}.log")
+            for number in range(1, count + 1)]
+
+
 def wait_for_consumers(ledger: Ledger, workers: list[Worker], queues: list[str]) -> None:
     def are_consumed() -> bool:
         for worker in workers:
@@ -114,29 +149,53 @@ def wait_for_the_last(ledger: Ledger, broker: Broker) -> None:
         time.sleep(1)
 
 
+def slots_left(ledger: Ledger) -> list[str]:
+    """Those of a killed worker expire, but a running worker renews the ones that it has failed to release."""
+    def held() -> list[str]:
+        names = ledger.redis.scan_iter("*chard-flow-*slots:*", count=10_000)
+        return [name.decode() for name in names if ledger.redis.zcount(name, time.time() * 1000, "+inf")]
+
+    with contextlib.suppress(AssertionError):
+        eventually(lambda: not held(), 90, 1)
+    return held()
+
+
 def main() -> int:
     options = arguments()
     if options.redis and options.type:
         sys.exit("--type is for RabbitMQ's queues; leave it out with --redis")
     broker = RedisBroker(Services()) if options.redis else RabbitMQ(Services(), options.type)
     rate = options.tasks / options.minutes / 60 if options.tasks else 100
-    print(f"{broker}, {options.workers} Swift and {options.python_workers} Python workers, "
+    print(f"{broker}, {options.workers} Swift, {options.python_workers} Python and {options.built_in_workers} "
+          "built-in workers, "
           f"{rate:.0f} tasks a second for {options.minutes:g} minutes; --seed {options.seed} repeats it", flush=True)
     folder = Path(tempfile.mkdtemp(prefix="chard-soak-"))
+    drainer = start_drainer(folder, broker)
     workers = start_workers(folder, broker, options.workers)
-    workers += start_python_workers(folder, broker, options.python_workers)
+    queues = [MAIN, ONCE, DRAIN]
+    mocks = {}
     try:
-        return soak(options, rate, workers, broker, folder)
+        if options.python_workers:
+            workers += start_python_workers(folder, broker, options.python_workers)
+            queues.append(PYTHON)
+        if options.built_in_workers:
+            mocks = {"model server": Mock(own_port(), 429), "vector store": Mock(own_port(), 503)}
+            workers += start_built_in_workers(folder, broker, mocks, options.built_in_workers)
+            queues.append(BUILT_IN)
+        ledger = Ledger(broker, options.seed, rate, queues)
+        pressure = Pressure(broker, drainer, mocks, options.seed, folder)
+        faults = Faults(workers, broker, pressure, options.seed, options.pause, options.faults)
+        wait_for_consumers(ledger, [drainer, *workers], queues)
+        status = soak(options, ledger, faults, [drainer, *workers], folder)
+        assert not pressure.stalls, f"unrelated tasks stalled during these troubles: {dict(pressure.stalls)}"
+        return status
     finally:
-        for worker in workers:
+        for worker in drainer, *workers:
             worker.kill()
 
 
-def soak(options: argparse.Namespace, rate: float, workers: list[Worker], broker: Broker, folder: Path) -> int:
-    has_python = options.python_workers > 0
-    ledger = Ledger(broker, options.seed, rate, has_python)
-    faults = Faults(workers, broker, options.seed, options.pause)
-    wait_for_consumers(ledger, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
+def soak(options: argparse.Namespace, ledger: Ledger, faults: Faults, workers: list[Worker], folder: Path) -> int:
+    broker = ledger.broker
     ledger.start()
     faults.start()
     end = time.monotonic() + options.minutes * 60
@@ -154,10 +213,12 @@ def soak(options: argparse.Namespace, rate: float, workers: list[Worker], broker
     ledger.ending.set()
     ledger.join()
     wait_for_the_last(ledger, broker)
+    held = slots_left(ledger)
     disorderly = [str(worker.log) for worker in workers if worker.stop() != 0]
     look(ledger)
     ledger.write_off(0)
     status = verdict(ledger, faults, folder)
+    assert not held, f"slots are still held after the last task: {', '.join(held)}"
     assert not disorderly, f"a worker did not stop in order; see {', '.join(disorderly)}"
     return status
 
