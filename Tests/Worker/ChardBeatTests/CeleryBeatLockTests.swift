@@ -12,6 +12,8 @@ private final class Server: LastRunStore {
 
     struct Contents {
         var isDown = false
+        /// The beat that has not reconnected yet.
+        var disconnected: String?
         var holder: LeaderLease?
         var fence = 0
         var writer: String?
@@ -68,6 +70,7 @@ private struct ServerLock: LeaderLock {
 
     func renew(_ lease: LeaderLease) throws -> LeaderLease? {
         try server.use { contents in
+            if contents.disconnected == token { throw Server.Outage() }
             guard contents.holder?.token == token else { return nil }
             contents.holder?.validUntil = now + .seconds(10)
             return contents.holder
@@ -86,11 +89,11 @@ struct CeleryBeatLockTests {
     private let server = Server()
     private let run = Timestamp(microsecondsSince1970: 7)
 
-    private func lock(_ name: String, sharesRuns: Bool = true) -> CeleryBeatLock {
+    private func lock(_ name: String, sharesRuns: Bool = true, ttl: Duration = .seconds(10)) -> CeleryBeatLock {
         CeleryBeatLock(
             lock: ServerLock(server: server, token: name),
             store: sharesRuns ? server : nil,
-            ttl: .seconds(10),
+            ttl: ttl,
             logger: Logger(label: name) { _ in SwiftLogNoOpLogHandler() },
             clock: server.clock,
             isDenied: { _ in false }
@@ -118,6 +121,26 @@ struct CeleryBeatLockTests {
         try await server.clock.advance(by: .seconds(60))
         #expect(leader.isLeading && !standby.isLeading && leader.problem == nil && standby.problem == nil)
         #expect(try server.use { $0.lastRuns } == ["bill": run])
+    }
+
+    /// The pause between two attempts to connect grows to 5 s, however short the lock is.
+    @Test func theStandbyWaitsForALeaderThatReconnectsLate() async throws {
+        let leader = lock("leader", ttl: .seconds(3))
+        let standby = lock("standby", ttl: .seconds(3))
+        _ = await leader.acquire()
+        let tasks = [server.clock.spawn { _ = await standby.acquire() }, server.clock.spawn { await leader.keep() }]
+        defer { for task in tasks { task.cancel() } }
+
+        server.contents.withLock { contents in
+            contents.isDown = true
+            contents.disconnected = "leader"
+        }
+        try await server.clock.advance(by: .seconds(60))
+        server.contents.withLock { $0.isDown = false }
+        try await server.clock.advance(by: .seconds(5))
+        server.contents.withLock { $0.disconnected = nil }
+        try await server.clock.advance(by: .seconds(60))
+        #expect(leader.isLeading && !standby.isLeading)
     }
 
     @Test func aLeaderThatWasReplacedStopsAlthoughTheLockIsFreeAgain() async throws {

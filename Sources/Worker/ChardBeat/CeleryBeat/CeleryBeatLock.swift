@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import ChardServices
 import Logging
 import Synchronization
@@ -100,7 +101,8 @@ final class CeleryBeatLock: Sendable {
         _ = try await lock?.holder()
         _ = try await store?.writer(timeout: storeTimeout)
         state.withLock { $0.problem = nil }
-        try await clock.sleep(for: ttl)
+        // The holder may not have reconnected yet, and needs one more renewal after that.
+        try await clock.sleep(for: Backoff().longest + ttl)
     }
 
     private func attempt() async throws -> Grant? {
