@@ -1,6 +1,4 @@
 """One queue's trouble is not another's; user code never holds up heartbeats (DESIGN §3, §6)."""
-import threading
-
 import pytest
 from celery.contrib.abortable import AbortableAsyncResult
 from celery.result import AsyncResult
@@ -104,32 +102,19 @@ def test_higher_queues_first_but_the_lowest_is_not_starved(worker, new_queue, ba
 
 @pytest.mark.heavy
 @pytest.mark.chard
-def test_the_lowest_queue_moves_under_lasting_load(worker, new_queue, broker_url, bare, make_app):
+def test_the_lowest_queue_moves_under_lasting_load(worker, new_queue, bare, make_app):
     """The high queue never runs dry; a task of the low one still gets its turn."""
-    from support.broker import Bare
     high, low = new_queue("high"), new_queue("low")
-    worker({high: catalogue.queue(priority=10, concurrency=2), low: catalogue.queue(priority=3, concurrency=1)})
-    stop = threading.Event()
-
-    def pour():
-        client = Bare(broker_url)
-        while not stop.is_set():
-            for _ in range(50):
-                client.send_task(high, "examples.sleep", (0.01,))
-            eventually(lambda: stop.is_set() or client.ready(high) < 500, 60)
-        client.close()
-
-    thread = threading.Thread(target=pour)
-    thread.start()
-    try:
-        eventually(lambda: bare.ready(high) > 100, WAIT, what="a backlog in the high queue")
-        app = make_app(low)
-        for number in range(5):
-            assert AsyncResult(bare.send_task(low, "examples.add", (number, 1)), app=app).get(timeout=10) == number + 1
-    finally:
-        stop.set()
-        thread.join(30)
-        bare.channel.queue_purge(high)
+    config = {high: catalogue.queue(priority=10, concurrency=2), low: catalogue.queue(priority=3, concurrency=1)}
+    worker(config).stop()                                      # declares the queues
+    for _ in range(1200):                                      # a minute's work, which outlasts the waits below
+        bare.send_task(high, "examples.sleep", (0.1,))
+    process = worker(config)
+    app = make_app(low)
+    for number in range(5):
+        assert AsyncResult(bare.send_task(low, "examples.add", (number, 1)), app=app).get(timeout=10) == number + 1
+    assert bare.ready(high) > 100
+    process.kill()
 
 
 # --- the pool changes while it runs -----------------------------------------------------------------------------------
