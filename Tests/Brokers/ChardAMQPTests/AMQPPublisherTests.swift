@@ -5,7 +5,9 @@ import Testing
 @testable import ChardAMQP
 
 /// Publishing to a real broker: what returns was taken, everything else throws.
-@Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .timeLimit(.minutes(5)))
+///
+/// The tests run one at a time, because their large batches would use up each other's timeouts on a slow machine.
+@Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .serialized, .timeLimit(.minutes(5)))
 struct AMQPPublisherTests {
     private let queue = BrokerUnderTest.name()
 
@@ -39,8 +41,8 @@ struct AMQPPublisherTests {
             try await publisher.declareOwnQueue(queue)
             let missing = BrokerUnderTest.name("missing")
             let failures = await publisher.failures(of: (0..<9000).map { .to($0 % 3 == 0 ? queue : missing) })
+            #expect(Set(failures.map(\.error.code)) == [.unroutable])
             #expect(failures.map(\.index) == (0..<9000).filter { $0 % 3 != 0 })
-            #expect(failures.allSatisfy { $0.error.code == .unroutable })
             #expect(try await publisher.messageCount(queue) == 3000)
         }
     }
@@ -62,6 +64,7 @@ struct AMQPPublisherTests {
                 try connection.bindQueue(queue, exchange: queue, routingKey: "", arguments: wanted, channel: channel)
             }
             let failures = await publisher.failures(of: (0..<8000).map(message))
+            #expect(Set(failures.map(\.error.code)) == [.unroutable])
             #expect(failures.map(\.index) == (0..<8000).filter { $0 % 2 == 1 })
         }
     }
