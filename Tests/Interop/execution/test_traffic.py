@@ -60,10 +60,8 @@ WAIT = "EVALSHA CLIENT EXISTS*3 LRANGE TIME ZADD ZRANGE*2 ZREM*2 ZSCORE*2"
 WAIT_WITH_ROOM = "EVALSHA CLIENT EXISTS*2 LRANGE ZRANGE*2 ZSCORE"
 PUSH = "EVALSHA HGET HMGET*2 LPUSH ZREM*2 PTTL*2 HLEN HSET"
 EXCHANGE = "HGET SMEMBERS"
-PARK = "EVALSHA HGET HEXISTS LPUSH HDEL*2 ZREM*4"
-UNPARK = "EVALSHA*2 ZSCORE*2 HDEL*2 ZREM LRANGE TIME HSET*2 ZADD LTRIM"
-#: Meanwhile, timers make the worker replace its consumer now and then.
-RESUBSCRIBE = "EVALSHA*0.5 ZSCORE*0.5 ZREM*0.5 EXISTS*0.5 TIME*0.5 ZADD*0.5 ZRANGE*0.5"
+PARK = "EVALSHA HGET HEXISTS LPUSH HDEL*2 ZREM*3"
+UNPARK = "EVALSHA*2 ZSCORE*2 HDEL*2 ZREM*2 LRANGE TIME HSET*2 ZADD LTRIM"
 
 #: These follow a result after some milliseconds, for all tasks that have ended by then.
 DEFERRED = {*ECHO.split(), "ZREM:receipts", "Channel.Flow"}
@@ -82,7 +80,7 @@ COSTS = {
     ("chord part", "python", "rabbitmq"): [PYTHON_CHORD, ACK],
     ("chord part", "python", "redis"): [PYTHON_CHORD, SETTLE],
     ("parked task", "swift", "rabbitmq"): [NAME, SEND, FETCH_PARKED, RESULT, RECEIPT, *[CONFIRMED_ACK] * 2],
-    ("parked task", "swift", "redis"): [SETTLE, WAIT_WITH_ROOM, PARK, UNPARK, RESUBSCRIBE, RESULT, RECEIPT],
+    ("parked task", "swift", "redis"): [SETTLE, WAIT_WITH_ROOM, PARK, UNPARK, RESULT, RECEIPT],
     # One message for the step's task, and one for its report.
     ("process step", "swift", "rabbitmq"): [TRANSITION, STATE, ECHO, RECEIPT, ACK, CONFIRMED_ACK, *[SEND] * 2],
     ("process step", "swift", "redis"): [
@@ -122,9 +120,9 @@ def client(make_app: Callable[..., Celery], vhost: str, redis_broker: PrivateRed
     return make_app("celery", broker=vhost, backend=redis_broker.url)
 
 
-def start_swift(worker: Workers, traffic: Traffic, slots: int = 1, **options: object) -> WorkerProcess:
-    broker = traffic.amqp or traffic.redis
-    return worker("celery", broker=broker, backend=traffic.redis, concurrency=slots, prefetch=slots, **options)
+def start_swift(worker: Workers, traffic: Traffic, **options: object) -> WorkerProcess:
+    options = {"concurrency": 1, "prefetch": 1, **options}
+    return worker("celery", broker=traffic.amqp or traffic.redis, backend=traffic.redis, **options)
 
 
 def start_python(proj: PythonApp, traffic: Traffic) -> WorkerProcess:
@@ -181,7 +179,9 @@ def test_a_parked_task(
     watch: Callable[..., Traffic], worker: Workers, client: Celery, vhost: str, broker_kind: str
 ) -> None:
     traffic = watch()
-    process = start_swift(worker, traffic, slots=2, top={"tasks": {"examples.sleep": {"concurrency": 1}}})
+    limit = {"tasks": {"examples.sleep": {"concurrency": 1}}}
+    # A smaller prefetch is widened during parking, with new consumers whose number depends on this test's pace.
+    process = start_swift(worker, traffic, concurrency=2, prefetch=256, top=limit)
     first = client.send_task("examples.sleep", (3600,))
     process.wait_for_log(first.id)
     with contextlib.closing(bare_client(vhost)) as bare, traffic.counting() as counts:

@@ -22,8 +22,17 @@ BACKGROUND = re.compile(
         )
     )
 )
-#: The broker's scripts that renew a lease and read a queue's status, by the commands that they run.
-BACKGROUND_SCRIPTS = re.compile(r"\nZADD chard:broker:leases .*\nHKEYS |\AHEXISTS chard:broker:queues .*\n")
+#: Scripts that timers run, by their commands.
+BACKGROUND_SCRIPTS = re.compile(
+    "|".join(
+        (
+            r"\nZADD chard:broker:leases .*\nHKEYS ",  # renews a lease
+            r"\AHEXISTS chard:broker:queues .*\n",  # reads a queue's status
+            r"\nHSET chard-flow-\S*came:",  # records that tasks are still being parked
+            r"\A(?s:(?!.*\nH(SET|DEL) ).*)\nLRANGE chard\.turn\.",  # looks at all queues, and finds them empty
+        )
+    )
+)
 
 
 class Traffic:
