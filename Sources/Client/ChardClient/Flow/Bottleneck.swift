@@ -38,6 +38,7 @@ package struct Bottleneck: Sendable, Hashable {
 extension FlowControl {
     /// The servers that tasks have recently waited for, by queue.
     package func bottlenecks() async throws -> [String: [Bottleneck]] {
-        try await busyServers().mapValues { $0.map(Bottleneck.init(storedName:)) }
+        let waitsByQueue = Dictionary(grouping: try await store.busyServers(), by: \.queue)
+        return waitsByQueue.mapValues { $0.map(\.server).sorted().map(Bottleneck.init(storedName:)) }
     }
 }

@@ -222,7 +222,7 @@ final class PythonCalls: Sendable {
         pauseTimeLimits()
         defer { resumeTimeLimits() }
         try await sends?.confirm()
-        return publisher.alarm.isActive ? "blocked" : .null
+        return publisher.pool.alarm.isActive ? "blocked" : .null
     }
 
     /// Stores a checkpoint. It travels as JSON text, so that Python's encoding is stored unchanged.

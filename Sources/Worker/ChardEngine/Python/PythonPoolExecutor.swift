@@ -85,7 +85,7 @@ final class PythonPoolExecutor: PythonExecutor {
         let role: PythonRole = taskRun.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
         let awaitsStartReport = gevent?.needsStartReport(for: taskRun) ?? false
         var flags = awaitsStartReport ? flags.union(.reportsStart) : flags
-        if publisher.alarm.isActive { flags.insert(.brokerIsBlocked) }
+        if workerPool.alarm.isActive { flags.insert(.brokerIsBlocked) }
         let progress = Progress(executor: self, start: start, awaitsStartReport: awaitsStartReport)
         return PythonJob(role, in: pythonPool, run: taskRun, observer: progress) { [flags] number in
             PythonFrame.order(.run, job: number, flags: flags.rawValue, body: message.body) {

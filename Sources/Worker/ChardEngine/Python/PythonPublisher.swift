@@ -55,17 +55,15 @@ final class PythonPublisher: EngineComponent {
     /// The JSON of the declarations that have been made.
     private let declared = Mutex<Set<String>>([])
     private let slowPublishes: SlowPublishWatch
-    let alarm: BrokerAlarm
 
     init(_ resources: EngineResources) {
         self.resources = resources
-        alarm = resources.pool.alarm
         slowPublishes = SlowPublishWatch(clock: resources.context.clock, logger: resources.context.logger)
     }
 
     /// Returns the publisher of what a task's own code sends.
     func makeSends(for run: TaskRun) -> PythonSends {
-        PythonSends(PythonSends.WorkerTransport(resources: resources, run: run), alarm: alarm)
+        PythonSends(PythonSends.WorkerTransport(resources: resources, run: run), alarm: pool.alarm)
     }
 
     /// Publishes a message. It waits for the end of an outage, and throws only if another attempt would not help.
