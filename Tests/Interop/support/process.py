@@ -55,7 +55,11 @@ class WorkerProcess:
         return self.log_path.read_text("utf-8", "replace")
 
     def tail(self, lines=40):
-        return "\n".join(line[:300] for line in self.log().splitlines()[-lines:])
+        log = self.log()
+        # Swift's report of a crash ends with idle threads and registers, so show the thread that crashed.
+        crash = re.search(r"^Thread \d+ .*crashed:$", log, re.MULTILINE)
+        shown = log[crash.start():].splitlines()[:lines] if crash else log.splitlines()[-lines:]
+        return "\n".join(line[:300] for line in shown)
 
     def wait_for_log(self, wanted, timeout=30.0, count=1, every=None):
         """Waits until the log holds `wanted` (a text or a compiled regex) `count` times; returns the matches."""
