@@ -38,24 +38,21 @@ struct ServiceSurvey: Sendable {
 
     /// Asks all at once. What fails is missing in the samples, and said in the result.
     mutating func look() async -> Result {
-        async let workloads = Self.attempt { [platform, settings] in try await platform.workloads(named: settings.services.map(\.name)) }
-        async let broker = Self.attempt { [inspector] in try await Self.ask(inspector) }
-        async let fleet = Self.attempt { [celery] in try await WorkerGauge.ask(celery) }
-        async let pauses = try? withTimeout(.seconds(2), "reading pauses") { [celery] in
-            try await FlowControl(celery).pauses()
-        }
-        async let lines = try? withTimeout(.seconds(2), "reading parked tasks") { [celery] in
-            try await FlowControl(celery).backlogs()
-        }
-        async let servers = try? withTimeout(.seconds(2), "reading the servers that tasks wait for") { [celery] in
-            try await FlowControl(celery).bottlenecks()
-        }
-        backlogs = await lines ?? backlogs
-        bottlenecks = await servers ?? bottlenecks
-        if let pauses = await pauses {
+        let ((found, queues, answers), (pauses, lines, servers)) = await concurrently(
+            { [platform, settings, inspector, celery] in
+                await concurrently(
+                    { await Self.attempt { try await platform.workloads(named: settings.services.map(\.name)) } },
+                    { await Self.attempt { try await Self.ask(inspector) } },
+                    { await Self.attempt { try await WorkerGauge.ask(celery) } }
+                )
+            },
+            { [celery] in await Self.askFlow(celery) }
+        )
+        backlogs = lines ?? backlogs
+        bottlenecks = servers ?? bottlenecks
+        if let pauses {
             (paused, knowsPauses) = (Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)), true)
         }
-        let (found, queues, answers) = (await workloads, await broker, await fleet)
         var result = Result(platformProblem: found.problem)
         result.figuresProblem = queues.problem ?? answers.problem
         let now = MonotonicTime.now.seconds
@@ -124,6 +121,16 @@ struct ServiceSurvey: Sendable {
     private static func ask(_ inspector: (any QueueInspector)?) async throws -> [String: QueueMetrics]? {
         guard let queues = try await inspector?.metrics() else { return nil }
         return Dictionary(queues.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
+    }
+
+    private static func askFlow(_ celery: Celery) async -> ([Pause]?, Set<String>?, [String: [Bottleneck]]?) {
+        guard let flow = try? FlowControl(celery) else { return (nil, nil, nil) }
+        let timeout = Duration.seconds(2)
+        return await concurrently(
+            { try? await withTimeout(timeout, "reading pauses") { try await flow.pauses() } },
+            { try? await withTimeout(timeout, "reading parked tasks") { try await flow.backlogs() } },
+            { try? await withTimeout(timeout, "reading awaited servers") { try await flow.bottlenecks() } }
+        )
     }
 
     private static func attempt<Value: Sendable>(

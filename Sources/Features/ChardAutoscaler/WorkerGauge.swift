@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardIO
 import OrderedCollections
 
 /// What workers say of themselves (`inspect stats`, `inspect active_queues`).
@@ -41,9 +42,7 @@ struct WorkerGauge: Sendable {
     /// - Throws: `AMQPError`, when the question can't be sent.
     static func ask(_ celery: Celery) async throws -> (stats: CeleryMap, queues: CeleryMap) {
         let inspect = celery.inspect(timeout: patience)
-        async let stats = inspect.stats()
-        async let queues = inspect.activeQueues()
-        return (try await stats, try await queues)
+        return try await concurrently({ try await inspect.stats() }, { try await inspect.activeQueues() })
     }
 
     /// - Parameter now: Seconds, when they answered.

@@ -94,9 +94,7 @@ public final class Worker: Service {
     private func live() async throws -> Report {
         let storeCheck = StoreCheck(core.celery)
         try await storeCheck.checkPermissions()
-        async let flow: Void = core.flow.start()
-        await core.revocations.start()
-        await flow
+        _ = await concurrently({ await core.revocations.start() }, { [core] in await core.flow.start() })
         core.control.start(core)
         do {
             try await core.ensureNameIsFree()

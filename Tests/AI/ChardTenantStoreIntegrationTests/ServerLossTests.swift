@@ -20,9 +20,10 @@ struct ServerLossTests {
             let rows = TenantRows(layout, pool: "loss", logger: TestShards.logger)
             let (lost, others) = (RowLedger(), RowLedger())
             let writers = Task {
-                async let first: Void = lost.run(rows, tenants: [30_000, 30_500], writers: 3)
-                async let second: Void = others.run(rows, tenants: [5, 15_000], writers: 2)
-                _ = await (first, second)
+                await withTaskGroup { group in
+                    group.addTask { await lost.run(rows, tenants: [30_000, 30_500], writers: 3) }
+                    group.addTask { await others.run(rows, tenants: [5, 15_000], writers: 2) }
+                }
             }
             try await lost.waitForMore(20)
             try await server.kill()

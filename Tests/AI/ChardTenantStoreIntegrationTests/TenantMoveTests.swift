@@ -91,7 +91,7 @@ struct TenantMoveTests {
                 for tenant in [100, 101, 102] {
                     _ = try await rows.insert(.numbered(0..<20_000), tenant: tenant, task: "first")
                 }
-                async let report = move(TenantRange(100, 102), to: "b", shards)
+                let report = Task { try await move(TenantRange(100, 102), to: "b", shards) }
                 var deleted = 0
                 // At some moment of the move; which one differs from run to run.
                 let deadline = ContinuousClock.now + .seconds(30)
@@ -103,7 +103,7 @@ struct TenantMoveTests {
                     deleted = try await rows.deleteAll(of: 101)
                 }
                 _ = try await rows.insert(.numbered(5..<8), tenant: 101, task: "second")
-                _ = try await report
+                _ = try await report.value
                 #expect(deleted == 20_000)
                 #expect(try await rows.numbers(of: 101) == [5, 6, 7])
                 #expect(try await rows.numbers(of: 100).count == 20_000)

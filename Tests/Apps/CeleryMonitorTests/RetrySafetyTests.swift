@@ -24,9 +24,9 @@ import Testing
         @Sendable func click(_ key: String) async throws -> String {
             try await recent.once([key]) { await counter.run() }
         }
-        async let one = click("a")
-        async let two = click("a")
-        #expect(try await [one, two].sorted() == ["Run 1.", "Run 1. The repeated request was ignored."])
+        let one = Task { try await click("a") }
+        let two = Task { try await click("a") }
+        #expect(try await [one.value, two.value].sorted() == ["Run 1.", "Run 1. The repeated request was ignored."])
         #expect(try await click("b") == "Run 2.")
         await #expect(throws: PageError.self) { try await recent.once(["c"]) { throw PageError.badRequest("no") } }
         #expect(try await click("c") == "Run 3.")

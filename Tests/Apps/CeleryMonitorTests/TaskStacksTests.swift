@@ -27,9 +27,9 @@ final class TaskStacksTests: Sendable {
             "file": "/app/tasks.py", "line": 3, "function": "pay", "code": "connect(password='hunter2')", "app": true,
         ]
         let stacks = stacks(software: "chard", reply: [["id": "a", "frames": [frame]]])
-        async let first = stacks.of("a", on: "w@h")
-        async let second = stacks.of("a", on: "w@h")
-        let both = await [first, second]
+        let first = Task { await stacks.of("a", on: "w@h") }
+        let second = Task { await stacks.of("a", on: "w@h") }
+        let both = await [first.value, second.value]
         #expect(both[0] == both[1])
         #expect(both[0]?.culprit?.line == 3)
         #expect(both[0]?.text.contains("hunter2") == false)

@@ -85,7 +85,7 @@ struct AMQPFaultTests {
                 try await publisher.publish(.to(queue), timeout: .milliseconds(200))
             }
             #expect(error?.code == .blocked)
-            async let waiting: Void = publisher.publish(.to(queue), timeout: .seconds(90))
+            let waiting = Task { try await publisher.publish(.to(queue), timeout: .seconds(90)) }
 
             var copy = BrokerMessage.to(queue)
             copy.waitsForRoom = false
@@ -95,7 +95,7 @@ struct AMQPFaultTests {
                 try connection.declareExchange("amq.direct", passive: true, channel: channel)
             }
             #expect(try await alarm(false) == 1)
-            try await waiting
+            try await waiting.value
         }
     }
 

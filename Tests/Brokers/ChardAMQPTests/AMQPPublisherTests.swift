@@ -23,11 +23,11 @@ struct AMQPPublisherTests {
         try await BrokerUnderTest.publisher { publisher in
             try await publisher.declareOwnQueue(queue)
             let missing = BrokerUnderTest.name("missing")
-            async let routed: Void = publisher.publish([.to(queue), .to(queue)])
+            let routed = Task { try await publisher.publish([.to(queue), .to(queue)]) }
             let error = await #expect(throws: AMQPError.self) { try await publisher.publish(.to(missing)) }
             #expect(error?.code == .unroutable)
             #expect(error?.description.contains(missing) == true)
-            try await routed
+            try await routed.value
             var dropped = BrokerMessage.to(missing)
             dropped.mandatory = false
             try await publisher.publish(dropped)

@@ -28,9 +28,9 @@ struct ProcessClientTests {
             #expect(try await !processes.publish(payment), "it is there already")
             let run = try await processes.start(payment, ["amount": 99.5])
             #expect(try await run.status() == "running")
-            async let output = run.output(as: [String: Double].self, timeout: .seconds(20))
+            let output = Task { try await run.output(as: [String: Double].self, timeout: .seconds(20)) }
             try await run.signal("paid", 100)
-            #expect(try await output == ["wanted": 99.5, "paid": 100])
+            #expect(try await output.value == ["wanted": 99.5, "paid": 100])
             #expect(try await processes.run(run.id.uppercased()).status() == "completed")
             let free = try await processes.start("payment", version: "^1", ["amount": 0])
             #expect(try await free.output() == ["paid": nil, "wanted": 0], "in the order of the keys")

@@ -191,9 +191,9 @@ struct PostgresPoolTests {
                 }
             }
             for await _ in started { break }
-            async let closed: Void = pool.close()
+            let closed = Task { await pool.close() }
             #expect(try await work.value == 1)
-            await closed
+            await closed.value
             let error = try await postgresError { _ = try await pool.query("SELECT 1") }
             #expect(error.kind == .closed && !error.isRetriable)
             await pool.close()

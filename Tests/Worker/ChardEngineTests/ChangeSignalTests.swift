@@ -12,12 +12,14 @@ struct ChangeSignalTests {
         let work = WorkCount(signal)
         work.add(2)
         let (checks, check) = AsyncStream.makeStream(of: Void.self)
-        async let hasEnded = signal.wait {
-            defer { check.yield() }
-            return work.load() == 0
+        let hasEnded = Task {
+            await signal.wait {
+                defer { check.yield() }
+                return work.load() == 0
+            }
         }
         for await _ in checks.prefix(1) { work.subtract(2) }
-        #expect(await hasEnded)
+        #expect(await hasEnded.value)
     }
 
     @Test func theLimitEndsTheWait() async {

@@ -21,10 +21,11 @@ struct FleetSurvey {
     func run() async throws -> FleetReport {
         let start = MonotonicTime.now
         let inspect = celery.inspect(timeout: timeout)
-        async let activeAnswers = inspect.active()
-        async let queueAnswers = inspect.activeQueues()
-        async let statsAnswers = inspect.stats()
-        let (active, queues, stats) = try await (activeAnswers, queueAnswers, statsAnswers)
+        let (active, queues, stats) = try await concurrently(
+            { try await inspect.active() },
+            { try await inspect.activeQueues() },
+            { try await inspect.stats() }
+        )
         let alive = roster.filter { !$0.isLost }.map(\.node)
         let known = Set([active.keys, queues.keys, stats.keys].joined()).union(alive).union(expected).union([worker])
         let latencies = try await ping(known.sorted())

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import Foundation
 
 /// The answer of `system.health.node`: the machine of one worker, and its process.
@@ -15,14 +16,16 @@ struct NodeReport: Codable, Sendable {
 
     static func measure(worker: String) async -> NodeReport {
         let checks = [HealthCheck("cpu") { try await SystemHealth.cpu() }] + HealthCheck.machine
-        async let process = HealthProbe.measure { try SystemHealth.process() }
-        let report = await HealthReport.measure(checks, worker: worker)
+        let (report, process) = await concurrently(
+            { await HealthReport.measure(checks, worker: worker) },
+            { await HealthProbe.measure { try SystemHealth.process() } }
+        )
         return NodeReport(
             ok: report.ok,
             worker: worker,
             host: ProcessInfo.processInfo.hostName,
             checks: report.checks,
-            process: await process
+            process: process
         )
     }
 }

@@ -1,3 +1,5 @@
+import ChardIO
+
 extension EmbeddingBatcher {
     /// A text of up to this many bytes is never split.
     private static var minSplitBytes: Int { 64 }
@@ -9,13 +11,12 @@ extension EmbeddingBatcher {
             return try await vector(of: text)
         } catch let error as InferenceError {
             guard error.isTooLong, let halves = Self.halves(of: text) else { throw error }
-            async let first = vector(ofAny: halves.first)
-            async let second = vector(ofAny: halves.second)
+            let (first, second) = try await concurrently(
+                { try await self.vector(ofAny: halves.first) },
+                { try await self.vector(ofAny: halves.second) }
+            )
             let share = Float(halves.first.utf8.count) / Float(text.utf8.count)
-            let firstVector = try await first
-            let secondVector = try await second
-            let mean = Self.mean(firstVector.values, secondVector.values, share: share)
-            return Vector(values: mean, instance: firstVector.instance)
+            return Vector(values: Self.mean(first.values, second.values, share: share), instance: first.instance)
         }
     }
 

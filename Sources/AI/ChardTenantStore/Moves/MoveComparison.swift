@@ -1,3 +1,4 @@
+import ChardIO
 import ChardPostgres
 import ChardSharding
 
@@ -106,15 +107,10 @@ struct MoveComparison: Sendable {
         limit: Int
     ) async throws -> (source: [Fingerprint], target: [Fingerprint]) {
         let lastTenant = targetSpan.range.last
-        async let sourceRows = page(of: sourceSpan.table, on: source, from: start, through: lastTenant, limit: limit)
-        let targetRows = try await page(
-            of: targetSpan.table,
-            on: target,
-            from: start,
-            through: lastTenant,
-            limit: limit
+        return try await concurrently(
+            { try await self.page(of: sourceSpan.table, on: source, from: start, through: lastTenant, limit: limit) },
+            { try await self.page(of: targetSpan.table, on: target, from: start, through: lastTenant, limit: limit) }
         )
-        return (try await sourceRows, targetRows)
     }
 
     /// Returns the tenant's highest key on either server.

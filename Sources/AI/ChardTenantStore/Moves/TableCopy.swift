@@ -1,3 +1,4 @@
+import ChardIO
 import ChardPostgres
 import ChardSharding
 
@@ -52,9 +53,10 @@ struct TableCopy: Sendable {
     }
 
     private func fingerprints(of keys: [String]) async throws -> (source: Fingerprints, target: Fingerprints) {
-        async let source = fingerprints(of: keys, on: copy.source)
-        let target = try await fingerprints(of: keys, on: copy.target)
-        return (try await source, target)
+        try await concurrently(
+            { try await fingerprints(of: keys, on: copy.source) },
+            { try await fingerprints(of: keys, on: copy.target) }
+        )
     }
 
     private func fingerprints(of keys: [String], on server: MoveServer) async throws -> Fingerprints {

@@ -1,5 +1,6 @@
 import ChardAIClients
 import ChardHTTP
+import ChardIO
 
 extension ChromaVectorStore {
     /// Chroma's own upsert keeps metadata keys, and the document, that the new point does not have. To find those, the
@@ -13,9 +14,11 @@ extension ChromaVectorStore {
         let records = Self.records(points)
         let old: RawJSON = ["ids": .array(records.ids.map { RawJSON($0) }), "include": Self.columns(for: records)]
         try await with(collection, dimension: points[0].vector.count) { handle in
-            async let before = client.rawRecords("get", old, in: handle.id)
-            try await client.upsert(records, into: handle.id)
-            try await removeLeftovers(try await before, of: records, in: handle.id)
+            let (_, before) = try await concurrently(
+                { try await client.upsert(records, into: handle.id) },
+                { [client] in try await client.rawRecords("get", old, in: handle.id) }
+            )
+            try await removeLeftovers(before, of: records, in: handle.id)
         }
     }
 

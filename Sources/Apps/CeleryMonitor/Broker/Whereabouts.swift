@@ -69,17 +69,23 @@ extension TaskTraces {
     init(of id: String, _ monitor: Monitor) async {
         self.init(now: WallClock.seconds)
         record = try? await monitor.history.task(id)
-        async let asked = Result.of {
-            try await monitor.ask(.workers) { try await monitor.inspector.query(id, workers: monitor.workersAlive) }
-        }
-        async let stored = Result.of { try await monitor.storedResult(id) }
-        async let revoked = try? monitor.ask(.redis) { try await monitor.celery.isRevoked(id) }
+        let (asked, stored, revoked) = await concurrently(
+            {
+                await Result.of {
+                    try await monitor.ask(.workers) {
+                        try await monitor.inspector.query(id, workers: monitor.workersAlive)
+                    }
+                }
+            },
+            { await Result.of { try await monitor.storedResult(id) } },
+            { try? await monitor.ask(.redis) { try await monitor.celery.isRevoked(id) } }
+        )
         var (held, meta): ([String: Inspector.Held], ResultMeta?) = ([:], nil)
-        switch await asked {
+        switch asked {
         case .success(let found): held = found
         case .failure(let error): workersProblem = "\(error)"
         }
-        switch await stored {
+        switch stored {
         case .success(let found): meta = found
         case .failure(let error): resultProblem = "\(error)"
         }
@@ -88,7 +94,7 @@ extension TaskTraces {
             state == "scheduled" && monitor.fleet.worker(name)?.software?.hasPrefix("chard ") == true
         }
         self.stored = meta?.status.rawValue
-        isRevoked = await revoked ?? nil
+        isRevoked = revoked ?? nil
         if record == nil, let untold = await InferredTask(id, held: held, meta: meta, monitor, now: now) {
             (record, origin, isBody) = (untold.record, untold.origin, untold.isBody)
         }

@@ -154,11 +154,9 @@ final class Inspector: Sendable {
 
     private func askAll() async throws {
         let inspect = celery.inspect(timeout: Self.patience)
-        async let stats = inspect.stats()
-        async let queues = inspect.activeQueues()
         let answers: (stats: CeleryMap, queues: CeleryMap)
         do {
-            answers = (try await stats, try await queues)
+            answers = try await concurrently({ try await inspect.stats() }, { try await inspect.activeQueues() })
             note(nil)
         } catch {
             note(error)
@@ -185,23 +183,25 @@ final class Inspector: Sendable {
     private func ask(_ worker: String) async throws {
         defer { state.withLock { $0.questions[worker] = nil } }
         let inspect = celery.inspect([worker], timeout: Self.patience)
-        async let stats = inspect.stats()
-        async let queues = inspect.activeQueues()
-        async let registered = inspect.registered()
-        async let scheduled = inspect("scheduled", arguments: ["own": true])
-        async let active = inspect.active()
-        async let reserved = inspect.reserved()
-        async let revoked = inspect.revoked()
-        async let configuration = inspect.configuration()
+        let requests: [String: CeleryMap] = [
+            "stats": [:], "active_queues": [:], "registered": ["taskinfoitems": []], "scheduled": ["own": true],
+            "active": ["safe": false], "reserved": [:], "revoked": [:], "conf": ["with_defaults": false],
+        ]
         var report = WorkerReport(asked: Self.now)
-        report.stats = Self.map(try await stats[worker])
-        report.activeQueues = Self.list(try await queues[worker])
-        report.registered = Self.list(try await registered[worker])
-        report.scheduled = Self.list(try await scheduled[worker])?.map(redaction.value)
-        report.active = Self.list(try await active[worker])?.map(redaction.value)
-        report.reserved = Self.list(try await reserved[worker])?.map(redaction.value)
-        report.revoked = Self.list(try await revoked[worker])
-        report.configuration = Self.map(try await configuration[worker]).flatMap { redaction.value(.map($0)).mapValue }
+        let replies: [String: CeleryValue] = try await withThrowingTaskGroup(of: (String, CeleryMap).self) { group in
+            for (command, arguments) in requests {
+                group.addTask { (command, try await inspect(command, arguments: arguments)) }
+            }
+            return try await group.reduce(into: [:]) { $0[$1.0] = $1.1[worker] }
+        }
+        report.stats = Self.map(replies["stats"])
+        report.activeQueues = Self.list(replies["active_queues"])
+        report.registered = Self.list(replies["registered"])
+        report.scheduled = Self.list(replies["scheduled"])?.map(redaction.value)
+        report.active = Self.list(replies["active"])?.map(redaction.value)
+        report.reserved = Self.list(replies["reserved"])?.map(redaction.value)
+        report.revoked = Self.list(replies["revoked"])
+        report.configuration = Self.map(replies["conf"]).flatMap { redaction.value(.map($0)).mapValue }
         state.withLock { [report] state in
             state.reports[worker] = report
             state.asked[worker] = report.asked

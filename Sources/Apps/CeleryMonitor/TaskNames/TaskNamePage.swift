@@ -61,7 +61,9 @@ struct TaskNamePage: Page {
         let held = monitor.holds.current
         let from = range.start(now: now)
 
-        async let settings = TaskNameSettings(name, monitor)
+        // The workers are asked while the history is read.
+        let settings = Task { await TaskNameSettings(name, monitor) }
+        defer { settings.cancel() }
         let totals = try await history.totals(ofName: name, from: from)
         let workers = try await history.attemptsByWorker(ofName: name, from: from)
         let causes = try await history.failures(ofName: name, from: from)
@@ -93,7 +95,7 @@ struct TaskNamePage: Page {
                 return RunningTask(line: TaskLine(task, now: now, held: held), runningFor: Format.duration(seconds))
             },
             runningCount: Format.count(running.count),
-            settings: await settings
+            settings: await settings.value
         )
     }
 

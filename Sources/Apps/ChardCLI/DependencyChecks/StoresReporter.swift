@@ -1,6 +1,7 @@
 import CeleryMonitor
 import CeleryWorker
 import ChardBuiltinTasks
+import ChardIO
 import ChardMonitorModel
 import ChardSharding
 import ChardTenantStore
@@ -30,9 +31,7 @@ final class StoresReporter: ShardsReporter {
     var lastReport: ShardsReport? { known.last }
 
     private func ask() async -> ShardsReport {
-        async let postgres = askPostgres()
-        async let stores = askVectors()
-        let (one, other) = (await postgres, await stores)
+        let (one, other) = await concurrently({ await self.askPostgres() }, { await self.askVectors() })
         return ShardsReport(servers: one.servers + other.servers, tables: one.tables + other.tables)
     }
 

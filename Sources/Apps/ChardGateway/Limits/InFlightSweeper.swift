@@ -102,14 +102,13 @@ actor InFlightSweeper {
     ) async throws -> [String] {
         guard let celery, let results = celery.store else { return tasks.map(\.id) }
 
-        async let purgeTimes = celery.purgeTimes()
-        let progress: [InFlightTask.Progress]
-        if let progressInApp {
-            progress = progressInApp
-        } else {
-            progress = try await Self.readProgress(of: tasks, in: celery, results: results)
-        }
-        let purgeTimeByQueue = try await purgeTimes
+        let (progress, purgeTimeByQueue) = try await concurrently(
+            {
+                if let progressInApp { return progressInApp }
+                return try await Self.readProgress(of: tasks, in: celery, results: results)
+            },
+            { try await celery.purgeTimes() }
+        )
 
         let nowMilliseconds = Int(clock.wallTime / 1000)
         return zip(tasks, progress).compactMap { task, progress in

@@ -120,14 +120,14 @@ final class WorkerSurvey: Sendable {
 
     /// Returns the workers that have replied, and that have a task which some client may send.
     private func askWorkers() async -> [Worker] {
-        async let registeredReplies = ask("registered")
-        async let reportReplies = ask("report")
-        async let confReplies = ask("conf")
-        let reports = await reportReplies
-        let confs = await confReplies
+        let (registeredReplies, reports, confs) = await concurrently(
+            { await self.ask("registered") },
+            { await self.ask("report") },
+            { await self.ask("conf") }
+        )
 
         var workers: [Worker] = []
-        for (name, entries) in await registeredReplies.sorted(by: { $0.key < $1.key }) {
+        for (name, entries) in registeredReplies.sorted(by: { $0.key < $1.key }) {
             // Other apps may share the broker, so only the tasks that clients may send count.
             let registered = (entries.arrayValue ?? []).compactMap(RegisteredNames.taskName)
             let tasks = registered.filter { task in policies.contains { $0.allows(task: task) } }

@@ -129,15 +129,19 @@ final class RegisteredNames: Sendable {
     private func survey() async {
         let control = celery.control
         let options = ControlClient.Options(timeout: Self.replyTimeout)
-        async let queueReplies = try? control.broadcast("active_queues", options)
-        let nameReplies = try? await control.broadcast("registered", arguments: ["builtins": true], options) { reply in
-            // Requests that wait for one of these names can continue before the survey ends.
-            let names = (reply.value.arrayValue ?? []).compactMap(Self.taskName)
-            self.state.withLock { $0.evidence.names.formUnion(names) }
-        }
+        let (nameReplies, queueReplies) = await concurrently(
+            {
+                try? await control.broadcast("registered", arguments: ["builtins": true], options) { reply in
+                    // Requests that wait for one of these names can continue before the survey ends.
+                    let names = (reply.value.arrayValue ?? []).compactMap(Self.taskName)
+                    self.state.withLock { $0.evidence.names.formUnion(names) }
+                }
+            },
+            { try? await control.broadcast("active_queues", options) }
+        )
 
         let names = Self.byWorker(nameReplies, name: Self.taskName)
-        let queues = Self.byWorker(await queueReplies) { $0["name"]?.stringValue }
+        let queues = Self.byWorker(queueReplies) { $0["name"]?.stringValue }
         state.withLock { state in
             state.evidence.add(names: names, queues: queues)
             state.surveyedAt = .now

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardIO
 import OrderedCollections
 
 /// The workers that reply to remote control during one search for steps, and what they consume.
@@ -26,10 +27,10 @@ struct WorkerSurvey {
     /// - Throws: If no worker replies.
     init(_ celery: Celery) async throws {
         self.celery = celery
-        async let stats = celery.inspect()("stats")
-        async let queues = celery.inspect()("active_queues")
-        let statsByWorker = try await stats
-        let consumed = try await queues
+        let (statsByWorker, consumed) = try await concurrently(
+            { try await celery.inspect().stats() },
+            { try await celery.inspect().activeQueues() }
+        )
 
         for (worker, reply) in consumed {
             guard let workerStats = statsByWorker[worker], let list = reply.arrayValue else { continue }

@@ -1,3 +1,4 @@
+import ChardIO
 import ChardRedis
 import ChardServices
 import Synchronization
@@ -18,17 +19,18 @@ extension WorkerCore {
     private static let longestSilence = Duration.seconds(120)
 
     func health() async -> ProcessHealth {
-        async let redis = resultBackendVerdict()
-        async let probe: Void = probeStoreMemory()
-        let silence = await broker.silence()
-        await probe
+        let (silence, redis, _) = await concurrently(
+            { await self.broker.silence() },
+            { await self.resultBackendVerdict() },
+            { await self.probeStoreMemory() }
+        )
         var checks = [ProcessHealth.Check("broker", brokerVerdict), .init("consuming", consumingVerdict)]
         checks.append(.init("thread", silence.map(Self.verdict(ofSilence:)) ?? .fine))
         checks.append(.init("runners", runnersVerdict))
         checks.append(.init("work", troubles.verdict))
         if let python = pythonVerdict { checks.append(.init("python", python)) }
         if let celeryBeat { checks.append(.init("beat", celeryBeat.verdict)) }
-        if let redis = await redis { checks.append(.init("result_backend", redis)) }
+        if let redis { checks.append(.init("result_backend", redis)) }
         var warnings = celery.denials.warnings
         warnings["servers"] = troubles.warning()
         return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun, warnings: warnings)

@@ -11,9 +11,8 @@ struct CertificateCheck {
 
     /// Connects once to each server that uses TLS. Of several brokers, one that can be used is enough.
     func run() async throws(CeleryError) {
-        async let broker = brokerProblem()
-        async let backend = backendProblem()
-        let problems = await [broker, backend].compactMap { $0 }.filter(TLSError.isFailedVerification)
+        let (broker, backend) = await concurrently({ await brokerProblem() }, { await backendProblem() })
+        let problems = [broker, backend].compactMap { $0 }.filter(TLSError.isFailedVerification)
         guard problems.isEmpty else { throw .notRunning("starting the worker: " + problems.joined(separator: "; ")) }
     }
 

@@ -37,10 +37,10 @@ struct CanvasResultTests {
         try await store("c", .success, "3")
         #expect(try await group.completedCount() == 1)
         #expect(try await !group.isReady())
-        async let value = group.value(timeout: .seconds(20))
+        let waiting = Task { try await group.value(timeout: .seconds(20)) }
         try await store("b", .success, "2")
         try await store("a", .success, "1")
-        #expect(try await value == [1, [2, 3]])
+        #expect(try await waiting.value == [1, [2, 3]])
         #expect(try await group.isReady())
         #expect(try await group.isSuccessful())
         #expect(group.children?.map(\.id) == ["\(name)-a", "\(name)-inner"])

@@ -37,9 +37,9 @@ import Testing
     }
 
     @Test func whoeverWaitsIsWokenByEventsAndByTheEnd() async {
-        async let first = inbox.take()
+        let first = Task { await inbox.take() }
         inbox.put(events(1), bytes: 1, unreadable: 0)
-        let batch = await first
+        let batch = await first.value
         #expect(batch?.events.count == 1)
         let waiting = Task { await inbox.take() }
         waiting.cancel()

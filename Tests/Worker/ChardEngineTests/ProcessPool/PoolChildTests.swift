@@ -91,10 +91,10 @@ struct PoolChildTests {
         let warm = await child.perform(try makeRun("examples.add", [1, 2]), job: 1)
         #expect(text(warm) == "3")
         let run = try makeRun("examples.block", [60])
-        async let ending = child.perform(run, job: 2)
+        let ending = Task { await child.perform(run, job: 2) }
         while run.process == nil { try await Task.sleep(for: .milliseconds(2)) }
         body(child, run)
-        let result = text(await ending)
+        let result = text(await ending.value)
         try await ends.wait(for: 1)
         #expect(run.process == nil)
         return result

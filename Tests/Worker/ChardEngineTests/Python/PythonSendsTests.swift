@@ -86,9 +86,9 @@ struct PythonSendsTests {
         let alarm = BrokerAlarm()
         let sends = PythonSends(broker, alarm: alarm)
         sends.add(try message(to: "a"))
-        async let confirmation: Void = sends.confirm()
+        let confirmation = Task { try await sends.confirm() }
         alarm.setActive(true)
-        try await confirmation
+        try await confirmation.value
         #expect(!sends.isDone)
 
         broker.confirms.open()

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardIO
 import ChardMonitorModel
 import OrderedCollections
 
@@ -19,13 +20,15 @@ final class WorkerCatalogue: Sendable {
 
     private static func ask(_ celery: Celery) async throws -> [String: Entry] {
         let inspect = celery.inspect(timeout: .seconds(1))
-        async let registered = inspect.registered()
-        async let configuration = inspect.configuration()
+        let (registered, configuration) = try await concurrently(
+            { try await inspect.registered() },
+            { try await inspect.configuration() }
+        )
         var entries: [String: Entry] = [:]
-        for (name, value) in try await registered.prefix(10_000) {
+        for (name, value) in registered.prefix(10_000) {
             entries[name, default: Entry()].registered = Inspector.list(value)
         }
-        for (name, value) in try await configuration.prefix(10_000) {
+        for (name, value) in configuration.prefix(10_000) {
             entries[name, default: Entry()].configuration = Inspector.map(value)
         }
         return entries

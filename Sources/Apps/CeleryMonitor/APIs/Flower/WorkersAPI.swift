@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import ChardMonitorModel
 import OrderedCollections
 
@@ -41,9 +42,12 @@ enum WorkersAPI: API {
 
     /// Without the lists of tasks, as Flower asks all workers.
     private static func all(_ monitor: Monitor, age: Double) async throws -> CeleryMap {
-        async let catalogue = monitor.workerCatalogue.entries(monitor.celery, age: age)
-        var reports = try await monitor.inspector.survey(age: age)
-        for (name, entry) in try await catalogue {
+        let (survey, catalogue) = try await concurrently(
+            { try await monitor.inspector.survey(age: age) },
+            { try await monitor.workerCatalogue.entries(monitor.celery, age: age) }
+        )
+        var reports = survey
+        for (name, entry) in catalogue {
             reports[name]?.registered = entry.registered
             reports[name]?.configuration = entry.configuration
         }
