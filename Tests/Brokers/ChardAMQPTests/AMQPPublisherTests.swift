@@ -5,9 +5,7 @@ import Testing
 @testable import ChardAMQP
 
 /// Publishing to a real broker: what returns was taken, everything else throws.
-///
-/// The tests run one at a time, because their large batches would use up each other's timeouts on a slow machine.
-@Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .serialized, .timeLimit(.minutes(5)))
+@Suite(.disabled(if: BrokerUnderTest.isMissing, BrokerUnderTest.reason), .timeLimit(.minutes(5)))
 struct AMQPPublisherTests {
     private let queue = BrokerUnderTest.name()
 
