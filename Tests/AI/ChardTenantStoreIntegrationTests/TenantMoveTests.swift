@@ -92,6 +92,7 @@ struct TenantMoveTests {
                     _ = try await rows.insert(.numbered(0..<20_000), tenant: tenant, task: "first")
                 }
                 let report = Task { try await move(TenantRange(100, 102), to: "b", shards) }
+                defer { report.cancel() }
                 var deleted = 0
                 // At some moment of the move; which one differs from run to run.
                 let deadline = ContinuousClock.now + .seconds(30)

@@ -1,3 +1,4 @@
+import ChardIO
 import Synchronization
 import Testing
 
@@ -12,14 +13,16 @@ struct ChangeSignalTests {
         let work = WorkCount(signal)
         work.add(2)
         let (checks, check) = AsyncStream.makeStream(of: Void.self)
-        let hasEnded = Task {
-            await signal.wait {
-                defer { check.yield() }
-                return work.load() == 0
+        let (_, hasEnded) = await concurrently(
+            { for await _ in checks.prefix(1) { work.subtract(2) } },
+            {
+                await signal.wait {
+                    defer { check.yield() }
+                    return work.load() == 0
+                }
             }
-        }
-        for await _ in checks.prefix(1) { work.subtract(2) }
-        #expect(await hasEnded.value)
+        )
+        #expect(hasEnded)
     }
 
     @Test func theLimitEndsTheWait() async {

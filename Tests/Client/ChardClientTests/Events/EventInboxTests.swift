@@ -37,9 +37,10 @@ import Testing
     }
 
     @Test func whoeverWaitsIsWokenByEventsAndByTheEnd() async {
-        let first = Task { await inbox.take() }
-        inbox.put(events(1), bytes: 1, unreadable: 0)
-        let batch = await first.value
+        let (_, batch) = await concurrently(
+            { inbox.put(events(1), bytes: 1, unreadable: 0) },
+            { await inbox.take() }
+        )
         #expect(batch?.events.count == 1)
         let waiting = Task { await inbox.take() }
         waiting.cancel()

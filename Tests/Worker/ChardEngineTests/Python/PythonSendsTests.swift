@@ -86,9 +86,7 @@ struct PythonSendsTests {
         let alarm = BrokerAlarm()
         let sends = PythonSends(broker, alarm: alarm)
         sends.add(try message(to: "a"))
-        let confirmation = Task { try await sends.confirm() }
-        alarm.setActive(true)
-        try await confirmation.value
+        _ = try await concurrently({ alarm.setActive(true) }, { try await sends.confirm() })
         #expect(!sends.isDone)
 
         broker.confirms.open()
