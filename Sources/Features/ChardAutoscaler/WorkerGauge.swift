@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardIO
 import OrderedCollections
 
 /// What workers say of themselves (`inspect stats`, `inspect active_queues`).
@@ -41,8 +40,7 @@ struct WorkerGauge: Sendable {
     ///
     /// - Throws: `AMQPError`, when the question can't be sent.
     static func ask(_ celery: Celery) async throws -> (stats: CeleryMap, queues: CeleryMap) {
-        let inspect = celery.inspect(timeout: patience)
-        return try await concurrently({ try await inspect.stats() }, { try await inspect.activeQueues() })
+        try await celery.inspect(timeout: patience).statsAndQueues()
     }
 
     /// - Parameter now: Seconds, when they answered.

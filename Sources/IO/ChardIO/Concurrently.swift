@@ -7,18 +7,12 @@ package func concurrently<First, Second: Sendable, Failure: Error>(
     _ second: @escaping @Sendable () async throws(Failure) -> Second
 ) async throws(Failure) -> (First, Second) {
     let result = await withTaskGroup(of: Result<Second, Failure>.self) { group -> Result<(First, Second), Failure> in
-        group.addTask {
-            do throws(Failure) {
-                return .success(try await second())
-            } catch {
-                return .failure(error)
-            }
-        }
-        do throws(Failure) {
-            let value = try await first()
+        group.addTask { await .of(second) }
+        switch await Result.of(first) {
+        case .success(let value):
             guard let child = await group.next() else { preconditionFailure("the group has one task") }
             return child.map { (value, $0) }
-        } catch {
+        case .failure(let error):
             group.cancelAll()
             return .failure(error)
         }

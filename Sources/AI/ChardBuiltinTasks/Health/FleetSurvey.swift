@@ -21,10 +21,9 @@ struct FleetSurvey {
     func run() async throws -> FleetReport {
         let start = MonotonicTime.now
         let inspect = celery.inspect(timeout: timeout)
-        let (active, queues, stats) = try await concurrently(
+        let (active, (stats, queues)) = try await concurrently(
             { try await inspect.active() },
-            { try await inspect.activeQueues() },
-            { try await inspect.stats() }
+            { try await inspect.statsAndQueues() }
         )
         let alive = roster.filter { !$0.isLost }.map(\.node)
         let known = Set([active.keys, queues.keys, stats.keys].joined()).union(alive).union(expected).union([worker])

@@ -132,9 +132,3 @@ extension Monitor {
         return Set(answered).union(heard)
     }
 }
-
-extension Result where Failure == any Error {
-    fileprivate static func of(_ body: () async throws -> Success) async -> Self {
-        do { return .success(try await body()) } catch { return .failure(error) }
-    }
-}

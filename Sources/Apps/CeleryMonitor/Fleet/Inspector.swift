@@ -156,7 +156,7 @@ final class Inspector: Sendable {
         let inspect = celery.inspect(timeout: Self.patience)
         let answers: (stats: CeleryMap, queues: CeleryMap)
         do {
-            answers = try await concurrently({ try await inspect.stats() }, { try await inspect.activeQueues() })
+            answers = try await inspect.statsAndQueues()
             note(nil)
         } catch {
             note(error)
@@ -183,25 +183,32 @@ final class Inspector: Sendable {
     private func ask(_ worker: String) async throws {
         defer { state.withLock { $0.questions[worker] = nil } }
         let inspect = celery.inspect([worker], timeout: Self.patience)
-        let requests: [String: CeleryMap] = [
-            "stats": [:], "active_queues": [:], "registered": ["taskinfoitems": []], "scheduled": ["own": true],
-            "active": ["safe": false], "reserved": [:], "revoked": [:], "conf": ["with_defaults": false],
-        ]
         var report = WorkerReport(asked: Self.now)
-        let replies: [String: CeleryValue] = try await withThrowingTaskGroup(of: (String, CeleryMap).self) { group in
-            for (command, arguments) in requests {
-                group.addTask { (command, try await inspect(command, arguments: arguments)) }
+        let ((stats, queues), (scheduled, active, reserved), (registered, revoked, conf)) = try await concurrently(
+            { try await inspect.statsAndQueues() },
+            {
+                try await concurrently(
+                    { try await inspect("scheduled", arguments: ["own": true]) },
+                    { try await inspect.active() },
+                    { try await inspect.reserved() }
+                )
+            },
+            {
+                try await concurrently(
+                    { try await inspect.registered() },
+                    { try await inspect.revoked() },
+                    { try await inspect.configuration() }
+                )
             }
-            return try await group.reduce(into: [:]) { $0[$1.0] = $1.1[worker] }
-        }
-        report.stats = Self.map(replies["stats"])
-        report.activeQueues = Self.list(replies["active_queues"])
-        report.registered = Self.list(replies["registered"])
-        report.scheduled = Self.list(replies["scheduled"])?.map(redaction.value)
-        report.active = Self.list(replies["active"])?.map(redaction.value)
-        report.reserved = Self.list(replies["reserved"])?.map(redaction.value)
-        report.revoked = Self.list(replies["revoked"])
-        report.configuration = Self.map(replies["conf"]).flatMap { redaction.value(.map($0)).mapValue }
+        )
+        report.stats = Self.map(stats[worker])
+        report.activeQueues = Self.list(queues[worker])
+        report.registered = Self.list(registered[worker])
+        report.scheduled = Self.list(scheduled[worker])?.map(redaction.value)
+        report.active = Self.list(active[worker])?.map(redaction.value)
+        report.reserved = Self.list(reserved[worker])?.map(redaction.value)
+        report.revoked = Self.list(revoked[worker])
+        report.configuration = Self.map(conf[worker]).flatMap { redaction.value(.map($0)).mapValue }
         state.withLock { [report] state in
             state.reports[worker] = report
             state.asked[worker] = report.asked

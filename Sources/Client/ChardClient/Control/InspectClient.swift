@@ -1,4 +1,5 @@
 public import CeleryProtocol
+import ChardIO
 import OrderedCollections
 
 /// Questions to workers that change nothing (`celery/app/control.py`, `Inspect`).
@@ -44,6 +45,11 @@ public struct InspectClient: Sendable {
     public func revoked() async throws -> CeleryMap { try await self("revoked") }
     public func clock() async throws -> CeleryMap { try await self("clock") }
     public func report() async throws -> CeleryMap { try await self("report") }
+
+    /// Asks for both at once, so that the timeout passes only once.
+    package func statsAndQueues() async throws -> (stats: CeleryMap, queues: CeleryMap) {
+        try await concurrently({ try await stats() }, { try await activeQueues() })
+    }
 
     /// The workers' settings under Celery's names.
     public func configuration(withDefaults: Bool = false) async throws -> CeleryMap {

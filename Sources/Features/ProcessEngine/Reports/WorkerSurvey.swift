@@ -1,6 +1,5 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardIO
 import OrderedCollections
 
 /// The workers that reply to remote control during one search for steps, and what they consume.
@@ -27,10 +26,7 @@ struct WorkerSurvey {
     /// - Throws: If no worker replies.
     init(_ celery: Celery) async throws {
         self.celery = celery
-        let (statsByWorker, consumed) = try await concurrently(
-            { try await celery.inspect().stats() },
-            { try await celery.inspect().activeQueues() }
-        )
+        let (statsByWorker, consumed) = try await celery.inspect().statsAndQueues()
 
         for (worker, reply) in consumed {
             guard let workerStats = statsByWorker[worker], let list = reply.arrayValue else { continue }
