@@ -182,7 +182,8 @@ let tests: Layers = [
         CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardBroker ChardClient
         ChardCompression ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
         ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestRandom ChardTestServers
-        ChardWeb GRDB HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded OrderedCollections
+        ChardTestWaiting ChardWeb GRDB HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded
+        OrderedCollections
         """,
         "ChardCLITests": "CeleryWorker ChardAdmin ChardCLI ChardConfig ChardSettings ArgumentParser",
         "ChardGatewayTests": """

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAlerts
+import ChardDeadLetters
 import ChardHistory
 import ChardMonitorModel
 import ChardNIOTLS
@@ -86,8 +87,10 @@ package struct MonitorServer: Service {
         )
         let (metrics, eventStream) = (EventMetrics(), EventStream())
         let work = WorkWatch(fleet: fleet, catalog: catalog, clock: celery.clock)
+        let reader = DeadChannel.connection(celery.configuration)
         let deadLetters = DeadLetters(
             celery: celery,
+            reader: reader,
             broker: broker,
             history: history,
             changes: changes,
@@ -121,7 +124,7 @@ package struct MonitorServer: Service {
             eventStream: eventStream,
             taps: [EventHub(metrics: metrics, stream: eventStream, work: work)],
             deadLetters: deadLetters,
-            delays: DelayedTasks(reader: deadLetters.reader, broker: broker, redaction: redaction),
+            delays: DelayedTasks(reader: reader, broker: broker, redaction: redaction),
             changes: changes,
             shards: shards,
             processes: celery.configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) },

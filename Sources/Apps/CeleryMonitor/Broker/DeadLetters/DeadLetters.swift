@@ -14,7 +14,6 @@ import Synchronization
 final class DeadLetters: Sendable {
     private struct State {
         var snapshots: [String: DeadSnapshot] = [:]
-        var work: [String: Task<DeadSnapshot, any Error>] = [:]
         var jobs: [DeadJob] = []
         var running: [Int: Task<Void, Never>] = [:]
         var nextJob = 1
@@ -38,13 +37,15 @@ final class DeadLetters: Sendable {
     private let history: History
     private let redaction: Redaction
     private let logger: Logger
-    /// Has no consumers.
-    let reader: any BrokerClient
+    private let reader: any QueueCalls
     private let state = Mutex(State())
 
-    /// - Parameter redaction: Of what was said about them.
+    /// - Parameters:
+    ///   - reader: A connection without consumers.
+    ///   - redaction: Of what was said about them.
     init(
         celery: Celery,
+        reader: any QueueCalls,
         broker: BrokerWatch,
         history: History,
         changes: ChangeHub,
@@ -58,7 +59,7 @@ final class DeadLetters: Sendable {
         envelopes = celery.envelopes
         self.broker = broker
         self.changes = changes
-        reader = DeadChannel.connection(celery.configuration)
+        self.reader = reader
     }
 
     // MARK: Reading
@@ -70,18 +71,21 @@ final class DeadLetters: Sendable {
         guard broker.isDeadLetterQueue(queue) else {
             throw PageError.badRequest("cannot read \(queue): it is not a dead-letter queue")
         }
-        let now = WallClock.seconds
-        let (ready, work) = state.withLock { state -> (DeadSnapshot?, Task<DeadSnapshot, any Error>?) in
-            let known = state.snapshots[queue]
-            if state.isBusy(queue) || self.isRecent(known, age, now) { return (known, nil) }
-            if let running = state.work[queue] { return (nil, running) }
-            let new = Task { try await self.read(queue) }
-            state.work[queue] = new
-            return (nil, new)
+        if let cached = cachedSnapshot(of: queue, age: age) { return cached }
+        // Every caller makes its own call, because a new call ends the connection's backoff after an outage. Calls run
+        // one at a time, so only the first reads the queue.
+        return try await reader.perform { [self] (queues) throws(BrokerError) in
+            if let cached = cachedSnapshot(of: queue, age: age) { return cached }
+            return try read(queue, from: queues)
         }
-        if let ready { return ready }
-        guard let work else { return DeadSnapshot(queue: queue, time: now, letters: [], unread: 0) }
-        return try await work.value
+    }
+
+    /// Nil if the queue must be read.
+    private func cachedSnapshot(of queue: String, age: Double) -> DeadSnapshot? {
+        let now = WallClock.seconds
+        let (known, isBusy) = state.withLock { ($0.snapshots[queue], $0.isBusy(queue)) }
+        if isBusy { return known ?? DeadSnapshot(queue: queue, time: now, letters: [], unread: 0) }
+        return isRecent(known, age, now) ? known : nil
     }
 
     /// While the broker tells the same number, what was read is good for a minute: reading wears quorum queues out.
@@ -118,18 +122,14 @@ final class DeadLetters: Sendable {
     /// Makes the next look a new one.
     func expire(_ queue: String) { state.withLock { $0.snapshots[queue] = nil } }
 
-    private func read(_ queue: String) async throws -> DeadSnapshot {
-        defer { state.withLock { $0.work[queue] = nil } }
+    private func read(_ queue: String, from queues: any QueueAccess) throws(BrokerError) -> DeadSnapshot {
+        let count = try queues.status(of: queue).messages
         let limit = deliveryLimit(of: queue)
-        let (letters, unread) = try await reader.perform {
-            [redaction, envelopes] (queues) throws(BrokerError) -> ([DeadMessage], Int) in
-            let count = try queues.status(of: queue).messages
-            let dead = DeadChannel(access: queues, queue: queue, deliveryLimit: limit, envelopes: envelopes)
-            let (letters, _) = try dead.read(min(count, DeadSnapshot.maxCount), maxBytes: DeadSnapshot.maxBytes) {
-                $0.redacted(redaction)
-            }
-            return (letters, max(0, count - letters.count))
+        let dead = DeadChannel(access: queues, queue: queue, deliveryLimit: limit, envelopes: envelopes)
+        let (letters, _) = try dead.read(min(count, DeadSnapshot.maxCount), maxBytes: DeadSnapshot.maxBytes) {
+            $0.redacted(redaction)
         }
+        let unread = max(0, count - letters.count)
         let new = DeadSnapshot(queue: queue, time: WallClock.seconds, letters: letters, unread: unread)
         state.withLock { state in
             state.snapshots[queue] = new
