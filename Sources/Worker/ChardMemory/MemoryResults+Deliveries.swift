@@ -26,21 +26,17 @@ extension MemoryResults {
 
     // MARK: Starts
 
-    package func countStart(
-        _ start: String,
-        of message: MessageIdentity,
-        unlessFinished: Bool
-    ) async throws -> StartCount {
+    package func countStart(_ start: String, of message: MessageIdentity) async throws -> StartCount {
         try await perform { state, _ in
-            if unlessFinished {
-                if state.documents[message.taskID]?.status == .success { return .finished }
-                if state.retried.contains(Attempt(of: message)) { return .retried }
-            }
-
             var count = state.starts[message] ?? Starts()
             count.laterStarts.insert(start)
             state.starts[message] = count
-            return .start(count.total)
+
+            if state.documents[message.taskID]?.status == .success {
+                return StartCount(number: count.total, outcome: .succeeded)
+            }
+            let isRetried = state.retried.contains(Attempt(of: message))
+            return StartCount(number: count.total, outcome: isRetried ? .retried : nil)
         }
     }
 

@@ -41,7 +41,7 @@ struct FormerKeyTests {
             Lease.Request(lease, token: "t", identity: message, message: body, worker: "w")
         )
         try await checkpoints(first).write([7], of: id, by: writer)
-        #expect(try await first.countStart("a", of: message, unlessFinished: false) == .start(2))
+        #expect(try await first.countStart("a", of: message).number == 2)
         try await first.markRetried(message)
         worker?.cancel()
 
@@ -55,7 +55,7 @@ struct FormerKeyTests {
 
         #expect(try await leases(later).renew(lease) == .renewed)
         #expect(try await checkpoints(later).read(of: id, by: writer).bytes == [7])
-        #expect(try await later.countStart("b", of: message, unlessFinished: false) == .start(3))
+        #expect(try await later.countStart("b", of: message).number == 3)
         #expect(try await later.wasRetried(message))
         try await leases(later).end(lease, success: true)
         await #expect(throws: CheckpointError.self) { try await checkpoints(later).write([8], of: id, by: writer) }
@@ -67,9 +67,9 @@ struct FormerKeyTests {
         let own = try results(prefix)
         defer { for one in [plain, own] { one.close() } }
         let message = MessageIdentity(taskID: id)
-        _ = try await plain.countStart("a", of: message, unlessFinished: false)
+        _ = try await plain.countStart("a", of: message)
         try await plain.markRetried(message)
-        #expect(try await own.countStart("b", of: message, unlessFinished: true) == .start(2))
+        #expect(try await own.countStart("b", of: message) == StartCount(number: 2))
         #expect(try await own.wasRetried(message) == false)
     }
 

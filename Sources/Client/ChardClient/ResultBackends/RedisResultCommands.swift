@@ -124,7 +124,7 @@ package final class RedisResultCommands: Sendable {
 
     package static let storeScript = LuaLibrary.client.script(PackageResources.result_store_lua)
 
-    /// Counts a start of a message that was delivered before; see ``ResultStore/countStart(_:of:unlessFinished:)``. The first
+    /// Counts a start of a message that was delivered before; see ``ResultStore/countStart(_:of:)``. The first
     /// delivery is not counted, so the numbers begin at 2.
     static let startScript = LuaLibrary.client.script(PackageResources.start_count_lua)
 

@@ -72,7 +72,7 @@ package final class RedisResults: ResultReader {
     }
 
     /// Counts a start of a message that was delivered before; see `RedisResultCommands.startScript`.
-    package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> StartCount {
+    package func countStart(_ start: String, of message: MessageIdentity) async throws -> StartCount {
         let names = [
             commands.startsName(of: message), commands.retriedName(of: message), commands.format3StartsName(of: message),
         ]
@@ -81,9 +81,10 @@ package final class RedisResults: ResultReader {
         let reply = try await client.evaluateState(
             RedisResultCommands.startScript,
             keys: keys,
-            arguments: ["86400", unlessFinished ? "1" : "0", start, commands.namespace.mark]
+            arguments: ["86400", start, commands.namespace.mark]
         )
-        return StartCount(scriptReply: reply.integer ?? 1)
+        let outcome = reply.array?.last?.integer.flatMap(StartCount.Outcome.init)
+        return StartCount(number: reply.array?.first?.integer ?? 1, outcome: outcome)
     }
 
     package func startsKey(of message: MessageIdentity) async throws(RedisError) -> String {

@@ -18,10 +18,8 @@ package protocol ResultStore: ResultBackend, ResultReader {
 
     /// Counts a start of a redelivered message, so that one that keeps crashing its worker can be dead-lettered.
     ///
-    /// - Parameters:
-    ///   - start: Identifies the start, so that repeating a request changes nothing.
-    ///   - unlessFinished: Whether to count nothing if some message with its ID has finished.
-    func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> StartCount
+    /// - Parameter start: Identifies the start, so that repeating a request changes nothing.
+    func countStart(_ start: String, of message: MessageIdentity) async throws -> StartCount
     /// Removes a start that did not end in a crash from the count. Nil stands for the first delivery, which counts
     /// implicitly.
     func uncountStart(_ start: String?, of message: MessageIdentity) async throws

@@ -1,20 +1,18 @@
 /// The result of counting a start of a redelivered message.
-package enum StartCount: Sendable, Hashable {
-    /// The start was counted. The value is its number, from 1.
-    case start(Int)
-    /// Nothing was counted, because a SUCCESS is stored under the message's ID.
-    case finished
-    /// Nothing was counted, because this attempt has sent its retry.
-    case retried
-}
+package struct StartCount: Sendable, Hashable {
+    /// How an attempt with the message's task ID has ended.
+    package enum Outcome: Int, Sendable {
+        case succeeded = 1
+        /// The attempt has sent its retry.
+        case retried = 2
+    }
 
-extension StartCount {
-    /// Decodes the reply of `RedisResultCommands.startScript`.
-    init(scriptReply: Int) {
-        switch scriptReply {
-        case 0: self = .finished
-        case -1: self = .retried
-        default: self = .start(scriptReply)
-        }
+    /// The start's number, from 1.
+    package var number: Int
+    package var outcome: Outcome?
+
+    package init(number: Int, outcome: Outcome? = nil) {
+        self.number = number
+        self.outcome = outcome
     }
 }

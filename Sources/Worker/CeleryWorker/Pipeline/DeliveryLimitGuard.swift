@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// The limit is 20 by default since RabbitMQ 4.0. It also counts messages that were only prefetched by a worker that
 /// exited, and up to 4.2 every requeue. A copy at the end of the queue starts from zero. It is marked as a redelivery,
-/// so that `RedeliveryGate` still counts its starts.
+/// so that `RecordGate` still counts its starts.
 struct DeliveryLimitGuard: WorkerComponent {
     let context: WorkerContext
     let outbox: Outbox

@@ -23,7 +23,7 @@ struct DebounceGate: Gate {
     let keys: FlowKeys
     let followers: DuplicateResults
     let revocations: Revocations
-    let token: TokenGate
+    let tokens: MessageTokens
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool {
@@ -34,7 +34,7 @@ struct DebounceGate: Gate {
         guard let store = flow.store, let rule = run.holds?.rules.debounce else { return .pass }
         guard let key = try await keys.burst(of: run) else { return .pass }
         // A copy would displace the tasks of a later burst, and then not run for them.
-        if let verdict = await token.verdictIfCopy(run) { return verdict }
+        if let verdict = await tokens.verdictIfCopy(run) { return verdict }
 
         let member = member(for: run)
         // A task that would expire while it waits must not displace those before it.

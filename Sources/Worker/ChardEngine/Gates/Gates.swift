@@ -7,7 +7,7 @@ final class Gates: Sendable {
     let debounce: DebounceGate
     let unique: UniqueGate
     private let rates: RateLimits
-    private let token: TokenGate
+    private let tokens: MessageTokens
     private let lastAttempt: LastAttemptGate
     /// The gates that a message passes before its task counts as running.
     let entry: [any Gate]
@@ -32,13 +32,13 @@ final class Gates: Sendable {
         let keys = flow.keys
         let followers = flow.followers
         pause = PauseGate(flow: state, keys: keys, clock: clock)
-        token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
+        tokens = services.resources.tokens
         debounce = DebounceGate(
             flow: state,
             keys: keys,
             followers: followers,
             revocations: revocations,
-            token: token,
+            tokens: tokens,
             clock: clock
         )
         unique = UniqueGate(
@@ -46,7 +46,7 @@ final class Gates: Sendable {
             keys: keys,
             followers: followers,
             revocations: revocations,
-            token: token,
+            tokens: tokens,
             clock: clock
         )
         rates = flow.classifier.rates
@@ -77,8 +77,7 @@ final class Gates: Sendable {
             starts: StartCounter(context: services.context)
         )
         start = [
-            token,
-            RedeliveryGate(
+            RecordGate(
                 runs: services.runs,
                 revocations: revocations,
                 workflow: services.workflow,
@@ -94,7 +93,7 @@ final class Gates: Sendable {
     @inline(__always)
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
-            || rates.limit(of: run.known) != nil || attempt.applies(to: run) || checksReplays || token.applies(to: run)
+            || rates.limit(of: run.known) != nil || attempt.applies(to: run) || checksReplays || tokens.applies(to: run)
             || lastAttempt.applies(to: run) || ServerNeeds.mayApply(to: run)
     }
 }

@@ -11,7 +11,7 @@ struct UniqueGate: Gate {
     let keys: FlowKeys
     let followers: DuplicateResults
     let revocations: Revocations
-    let token: TokenGate
+    let tokens: MessageTokens
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool { run.holds?.rules.unique != nil }
@@ -21,7 +21,7 @@ struct UniqueGate: Gate {
         let message = run.message
         let key = try await keys.claim(of: run)
         // A copy would take the claim, and release it while its twin runs.
-        if key != nil, let verdict = await token.verdictIfCopy(run) { return verdict }
+        if key != nil, let verdict = await tokens.verdictIfCopy(run) { return verdict }
         // A producer that does not know the task's parameters may have computed another key.
         if let sent = FlowKeys.producersClaim(of: message), sent != key {
             try await store.releaseWaitingClaim(sent, of: message.id)

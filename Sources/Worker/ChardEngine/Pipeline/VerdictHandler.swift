@@ -51,7 +51,7 @@ struct VerdictHandler: EngineComponent {
     /// its state over that of the message that has started.
     private func discardingCopy(_ run: TaskRun, verdict: Verdict) async -> Verdict {
         guard case .refuse = verdict, !run.state.withLock(\.passed.hasClaimedToken) else { return verdict }
-        return await TokenGate(tokens: resources.tokens, logger: logger).verdictIfCopy(run) ?? verdict
+        return await resources.tokens.verdictIfCopy(run) ?? verdict
     }
 
     /// Performs the steps that must be done before the next task may have this one's slots.

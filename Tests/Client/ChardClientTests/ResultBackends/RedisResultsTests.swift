@@ -103,18 +103,18 @@ struct RedisResultsTests {
 
     @Test func startsAreCountedUntilTheEnd() async throws {
         try await withResults { results in
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == .start(2))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == .start(3))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0)) == StartCount(number: 2))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0)) == StartCount(number: 3))
             try await results.store(document(.started))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == .start(4))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0)) == StartCount(number: 4))
             // The next attempt is counted by itself.
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == .start(2))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1)) == StartCount(number: 2))
             try await results.markRetried(MessageIdentity(taskID: id, retries: 0))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == .retried)
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == .start(3))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0)).outcome == .retried)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1)) == StartCount(number: 3))
             try await results.store(document(.success))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == .finished)
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == .finished)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0)).outcome == .succeeded)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1)).outcome == .succeeded)
             let startsKey = results.commands.startsName(of: MessageIdentity(taskID: id, retries: 1))
             _ = try await results.client.send(RedisCommand("DEL", key: startsKey))
         }
@@ -124,20 +124,20 @@ struct RedisResultsTests {
         try await withResults { results in
             let message = MessageIdentity(taskID: id, digest: 7)
             _ = try await results.client.send(RedisCommand("SETEX", key: "chard-starts-\(id).0", 600, 3))
-            for number in 5...6 { #expect(try await results.countStart(TaskID.make(), of: message, unlessFinished: true) == .start(number)) }
+            for number in 5...6 { #expect(try await results.countStart(TaskID.make(), of: message) == StartCount(number: number)) }
             try await results.forgetStarts(of: message)
         }
     }
 
-    @Test func whatBecameOfAChosenIDSaysNothingOfTheNextCall() async throws {
+    @Test func startsAreCountedAlthoughTheIDHasAnOutcome() async throws {
         try await withResults { results in
             let name = "sync-\(id)"
             try await results.store(ResultDocument(taskID: name, status: .success, result: Array("1".utf8)))
             try await results.markRetried(MessageIdentity(taskID: name, retries: 0))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == .start(2))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == .start(3))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0)).number == 2)
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0)).number == 3)
             try await results.forgetStarts(of: MessageIdentity(taskID: name, retries: 0))
-            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0), unlessFinished: false) == .start(2))
+            #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: name, retries: 0)).number == 2)
         }
     }
 

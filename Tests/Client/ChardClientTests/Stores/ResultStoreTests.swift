@@ -34,19 +34,18 @@ struct ResultStoreTests {
             let other = MessageIdentity(taskID: id, digest: 2)
             let retry = MessageIdentity(taskID: id, retries: 1, digest: 3)
             for _ in 0..<2 { try await store.uncountStart(nil, of: first) }
-            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == .start(1))
+            #expect(try await store.countStart(TaskID.make(), of: first) == StartCount(number: 1))
             // Each request may be repeated after a lost reply.
-            for _ in 0..<2 { #expect(try await store.countStart("a", of: first, unlessFinished: true) == .start(2)) }
+            for _ in 0..<2 { #expect(try await store.countStart("a", of: first) == StartCount(number: 2)) }
             for _ in 0..<2 { try await store.uncountStart("a", of: first) }
-            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == .start(2))
-            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == .start(3))
-            #expect(try await store.countStart(TaskID.make(), of: other, unlessFinished: true) == .start(2))
+            #expect(try await store.countStart(TaskID.make(), of: first) == StartCount(number: 2))
+            #expect(try await store.countStart(TaskID.make(), of: first) == StartCount(number: 3))
+            #expect(try await store.countStart(TaskID.make(), of: other) == StartCount(number: 2))
             try await store.markRetried(first)
-            #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == .retried)
-            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: true) == .start(2))
+            #expect(try await store.countStart(TaskID.make(), of: first).outcome == .retried)
+            #expect(try await store.countStart(TaskID.make(), of: retry) == StartCount(number: 2))
             try await store.store(Self.document(id, .success))
-            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: true) == .finished)
-            #expect(try await store.countStart(TaskID.make(), of: retry, unlessFinished: false) == .start(3))
+            #expect(try await store.countStart("b", of: retry) == StartCount(number: 3, outcome: .succeeded))
         }
     }
 

@@ -2,6 +2,7 @@ import CeleryProtocol
 import ChardIO
 import ChardRedis
 import ChardStores
+import Logging
 import Synchronization
 
 /// Gives tokens to what a worker moves and sends, and claims them where the broker does not drop duplicates.
@@ -12,8 +13,6 @@ final class MessageTokens: WorkerComponent {
     /// How long the shared store is not used after a failure, so that its outage delays no tasks.
     private static let outageDelay = Duration.seconds(5)
     private static let forgetRetryDelay = Duration.milliseconds(250)
-    /// How often a recent name is looked up again.
-    private static let namePollInterval = Duration.milliseconds(50)
     private static let claimRenewalInterval = Duration.seconds(2)
 
     let context: WorkerContext
@@ -31,6 +30,25 @@ final class MessageTokens: WorkerComponent {
         self.context = context
         needsClaims = !context.celery.broker.capabilities.contains(.deduplication)
         shared = context.celery.workerStore
+    }
+
+    /// Whether a run competes with the copies of its message. A broadcast task does not, because every worker runs it.
+    @inline(__always)
+    func applies(to run: TaskRun) -> Bool {
+        needsClaims && (run.message.hasToken || run.isRepeat || run.delivery.mayHaveCopy)
+            && run.delivery.lane.queue.broadcast == nil
+    }
+
+    /// Returns `discard` if another copy has started, and nil otherwise. The gates before ``RecordGate`` call it before
+    /// they change what other tasks depend on.
+    func verdictIfCopy(_ run: TaskRun) async -> Verdict? {
+        guard applies(to: run), LeaseHeader(run.message) == nil, await isDuplicate(run) else { return nil }
+        return discardCopy(run)
+    }
+
+    func discardCopy(_ run: TaskRun) -> Verdict {
+        logger.info("Task \(run.message.label) was published twice; skipping the second message")
+        return .discard
     }
 
     /// Claims the token of a run's message, and returns whether the run may start. False if the message is a duplicate.
@@ -54,7 +72,7 @@ final class MessageTokens: WorkerComponent {
     }
 
     /// Whether another copy has the claim already. It claims nothing, so the message may still be moved.
-    func isDuplicate(_ run: TaskRun) async -> Bool {
+    private func isDuplicate(_ run: TaskRun) async -> Bool {
         guard let (claimant, key) = await claimant(run) else { return false }
         let mayClaim = await withStore {
             try await $0.mayClaim(claimant, of: key)
@@ -195,17 +213,16 @@ final class MessageTokens: WorkerComponent {
     private func restoreAssignedName(of run: TaskRun) async {
         guard run.isRepeat, run.state.withLock(\.passed.assignedName) == nil else { return }
         let key = key(of: run)
-        let deadline = clock.now.advanced(by: Receipt.confirmationTime)
-        while true {
-            let age = clock.now < deadline ? Receipt.confirmationTime : .zero
+        let lookup = await clock.pollRecord(atMost: Receipt.confirmationTime) { isOverdue -> AssignedName? in
+            let age = isOverdue ? .zero : Receipt.confirmationTime
             let lookup = await withStore {
                 try await $0.takeName(of: key, olderThan: age)
             } or: {
                 $0.takeName(of: key, olderThan: age, now: millisecondsSince1970)
             }
-            if case .taken(let name) = lookup { run.state.withLock { $0.passed.assignedName = name } }
-            guard lookup == .recent, (try? await clock.sleep(for: Self.namePollInterval)) != nil else { return }
+            return lookup == .recent ? nil : lookup
         }
+        if case .taken(let name) = lookup { run.state.withLock { $0.passed.assignedName = name } }
     }
 
     // MARK: The store
