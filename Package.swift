@@ -118,8 +118,8 @@ let sources: Layers = [
         """,
         "ChardEngine": """
         CeleryProtocol ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO ChardPython
-        ChardRedis ChardServices ChardState ChardStores CoreMetrics DequeModule HeapModule Logging OrderedCollections
-        Tracing
+        ChardRedis ChardRedisBroker ChardServices ChardState ChardStores CoreMetrics DequeModule HeapModule Logging
+        OrderedCollections Tracing
         """,
         "ChardMemory": "ChardClient ChardIO ChardState ChardStores OrderedCollections",
         "ChardPython": """
@@ -345,14 +345,15 @@ let luaFiles: [String: String] = [
     "ChardCLI": "reencrypt_value",
     "ChardClient": """
     burst_join burst_leave checkpoint_fence checkpoint_read checkpoint_write chord_count_part chord_extend_claim
-    chord_finish claim claim_end claim_list claim_read claim_start claim_swap claim_swapping end_mark_set
+    chord_finish claim claim_end claim_list claim_read claim_swap claim_swapping end_mark_set
     expiring_set_add expiry follower_add follower_remove holding_queue_assign holding_queue_close_line
     holding_queue_keys holding_queue_list_free holding_queue_record_message lease_claim lease_confirm lease_end
     lease_list_due lease_mark_queued lease_renew lease_restore lease_store_result lease_take lock_take original_keys
     original_take_due original_unwatch original_watch receipt_take result_echo result_replace result_states result_store
-    run_list_expired run_watch slot_renew slot_take start_count start_uncount step step_begin step_creation step_doubt
-    step_finish step_leave step_list_unfinished step_renew step_resolve step_track throttle_charge throttle_list_pauses
-    throttle_pause throttle_record_pause throttle_resume throttle_state turn_list_busy turn_mark_busy turn_take
+    run_adopt run_complete_notice run_list_abandoned run_renew run_start slot_renew slot_take start_count start_uncount
+    step step_begin step_creation step_doubt step_finish step_leave step_list_unfinished step_renew step_resolve
+    step_track throttle_charge throttle_list_pauses throttle_pause throttle_record_pause throttle_resume throttle_state
+    turn_list_busy turn_mark_busy turn_take
     """,
     "ChardEngine": "nonce_claim rate_ledger rate_refund rate_take",
     "ChardGateway": """
@@ -366,9 +367,9 @@ let luaFiles: [String: String] = [
     acknowledging broker counts deadlines delayed_add delayed_claim_listing delayed_list delayed_purge delayed_restore
     delays dropping exchange_declare existence fetching full_server index_score lease_acquire lease_begin lease_drop
     lease_hold lease_release lease_renew leasing lists ordering properties push queue_declare queue_declare_expiring
-    queue_delete queue_exists queue_purge queue_restore_from queue_status queue_take records redelivery releasing
-    requeuing screening server_time settings settle taking taking_due unacked_has_abandoned unacked_list_overdue
-    unacked_restore waking
+    queue_delete queue_exists queue_purge queue_restore_from queue_status queue_take recording records redelivery
+    releasing requeuing screening server_time settings settle taking taking_due unacked_has_abandoned
+    unacked_list_overdue unacked_restore waking
     """,
     "ChardState": """
     document_create document_delete document_expire document_find_writes document_header document_load document_put

@@ -93,7 +93,11 @@ package protocol ConfirmingConnection: ConsumerConnection {
     /// Acknowledges a delivery whose task starts with the event `mayStart`. Takes effect with the next flush.
     ///
     /// If the channel or the session ends before that event, the message is delivered again.
-    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16)
+    ///
+    /// - Parameter record: The name under which the broker keeps the message for ``ConsumerSetup/runHolder``.
+    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16, record: String?)
+    /// Deletes such records soon, unless the session ends first.
+    func deleteRecords(_ names: [String])
 }
 
 /// What a connection needs from its worker for ``ConsumerConnection/prepare(for:)``.
@@ -104,6 +108,8 @@ package struct ConsumerSetup: Sendable {
     package var isStopping: @Sendable () -> Bool = { false }
     /// Reports an error that the worker can continue with.
     package var report: @Sendable (_ attempt: String, BrokerError) -> Void = { _, _ in }
+    /// The owner of the records that a ``ConfirmingConnection`` writes.
+    package var runHolder: RunHolder?
 
     package init() {}
 }

@@ -17,6 +17,7 @@ extension LuaLibrary {
         "lists": PackageResources.lists_lua,
         "ordering": PackageResources.ordering_lua,
         "properties": PackageResources.properties_lua,
+        "recording": PackageResources.recording_lua,
         "records": PackageResources.records_lua,
         "redelivery": PackageResources.redelivery_lua,
         "releasing": PackageResources.releasing_lua,

@@ -176,7 +176,7 @@ final class RedisQueues: QueueAccess {
 
     func acknowledge(_ tags: [UInt64]) throws(BrokerError) {
         guard let lease, !tags.isEmpty else { return }
-        var call = ScriptCall(broker.scripts.settle, lease.id, tags.count, 0, 0)
+        var call = ScriptCall(broker.scripts.settle, lease.id, tags.count, 0, 0, 0)
         for tag in tags { call.add(receipt: Int(tag), of: lease) }
         if try publisher().link.call(call, "acknowledging").isNull { throw .leaseEnded }
     }

@@ -44,6 +44,8 @@ struct ServiceSample: Sendable, Hashable {
     var paused: Double?
     /// Tasks in holding queues, and in queues that wait for a server. More replicas do not help them, but they need one.
     var parked: Double?
+    /// Tasks that have died with their worker. They need one replica, which reports them.
+    var lost = 0.0
     var serverWait: ServerWait?
     /// Tasks that run, in all workers.
     var busy: Double?

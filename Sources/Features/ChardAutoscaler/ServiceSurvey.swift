@@ -15,6 +15,8 @@ struct ServiceSurvey: Sendable {
         var figuresProblem: String?
     }
 
+    private static let storeTimeout = Duration.seconds(2)
+
     private let celery: Celery
     private let settings: AutoscaleSettings
     private let platform: any ScalingPlatform
@@ -28,6 +30,8 @@ struct ServiceSurvey: Sendable {
     private var backlogs: Set<String> = []
     /// The servers that each queue's tasks wait for, kept in the same way.
     private var bottlenecks: [String: [Bottleneck]] = [:]
+    /// The number of lost tasks in each queue, kept in the same way.
+    private var lost: [String: Int] = [:]
 
     init(_ celery: Celery, _ settings: AutoscaleSettings, _ platform: any ScalingPlatform) {
         self.celery = celery
@@ -38,7 +42,7 @@ struct ServiceSurvey: Sendable {
 
     /// Asks all at once. What fails is missing in the samples, and said in the result.
     mutating func look() async -> Result {
-        let ((found, queues, answers), (pauses, lines, servers)) = await concurrently(
+        let ((found, queues, answers), (pauses, lines, servers), lostCounts) = await concurrently(
             { [platform, settings, inspector, celery] in
                 await concurrently(
                     { await Self.attempt { try await platform.workloads(named: settings.services.map(\.name)) } },
@@ -46,10 +50,12 @@ struct ServiceSurvey: Sendable {
                     { await Self.attempt { try await WorkerGauge.ask(celery) } }
                 )
             },
-            { [celery] in await Self.askFlow(celery) }
+            { [celery] in await Self.askFlow(celery) },
+            { [celery] in try? await celery.lostTaskCounts(timeout: Self.storeTimeout) }
         )
         backlogs = lines ?? backlogs
         bottlenecks = servers ?? bottlenecks
+        lost = lostCounts ?? lost
         if let pauses {
             (paused, knowsPauses) = (Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)), true)
         }
@@ -63,6 +69,7 @@ struct ServiceSurvey: Sendable {
             var sample = ServiceSample(replicas: workload.replicas, running: workload.running)
             (sample.update, sample.placeProblem) = (workload.update, workload.placeProblem)
             describeEnd(service, workload, &sample)
+            sample.lost = Double(service.queues.reduce(0) { $0 + lost[$1, default: 0] })
             let own = (readings ?? []).filter { !Set($0.queues).isDisjoint(with: service.queues) }
             if let all = metrics {
                 let active = service.queues.filter { !paused.contains($0) }
@@ -125,7 +132,7 @@ struct ServiceSurvey: Sendable {
 
     private static func askFlow(_ celery: Celery) async -> ([Pause]?, Set<String>?, [String: [Bottleneck]]?) {
         guard let flow = try? FlowControl(celery) else { return (nil, nil, nil) }
-        let timeout = Duration.seconds(2)
+        let timeout = storeTimeout
         return await concurrently(
             { try? await withTimeout(timeout, "reading pauses") { try await flow.pauses() } },
             { try? await withTimeout(timeout, "reading parked tasks") { try await flow.backlogs() } },

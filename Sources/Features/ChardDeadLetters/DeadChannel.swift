@@ -1,7 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
 import Foundation
-import OrderedCollections
 
 /// Takes dead letters from their queue, sends them on and acknowledges them, over a channel that is its own.
 ///
@@ -40,13 +39,13 @@ package struct DeadChannel {
         keep: (DeadMessage) -> DeadMessage?
     ) throws(BrokerError) -> (letters: [DeadMessage], seen: Int) {
         var (letters, seen, bytes) = ([DeadMessage](), 0, 0)
-        while seen < count, bytes < maxBytes, let (tag, message, batch) = try next() {
+        while seen < count, bytes < maxBytes, let (_, message, batch) = try next() {
             seen += 1
             if let kept = keep(message) {
                 letters.append(kept)
                 bytes += kept.body.count
             }
-            _ = try renewIfWorn(tag, message, batch)
+            try renewIfWorn(batch)
         }
         return (letters, seen)
     }
@@ -56,33 +55,9 @@ package struct DeadChannel {
         try access.publish(messages, timeout: Self.patience)
     }
 
-    /// Gives a message that is not wanted a new life at the end of its queue when it has nearly used up the old one.
-    ///
-    /// Quorum queues count how often a message came back, and drop it at their limit: half of it is left for readers
-    /// that are killed.
-    /// - Returns: Whether that was needed.
-    package func renewIfWorn(
-        _ tag: UInt64,
-        _ message: DeadMessage,
-        _ batch: DeliveryBatch
-    ) throws(BrokerError) -> Bool {
-        guard let deliveryLimit, let delivery = batch.deliveries.first,
-            DeadHeaders(message.properties?.headers ?? [:]).deliveryCount >= deliveryLimit / 2
-        else { return false }
-        var properties = message.propertyBytes
-        if var decoded = message.properties {
-            decoded.headers = decoded.headers?.filter { !["x-delivery-count", "x-acquired-count"].contains($0.key) }
-            decoded.userID = nil
-            properties = (try? decoded.encoded()) ?? properties
-        }
-        let copy = BrokerMessage(
-            exchange: "",
-            routingKey: queue,
-            properties: properties,
-            body: Array(batch.bytes[delivery.body])
-        )
-        guard try publish([copy]).isEmpty else { return false }
-        try access.acknowledge([tag])
-        return true
+    /// Keeps the broker from dropping a message that is only looked at.
+    package func renewIfWorn(_ batch: DeliveryBatch) throws(BrokerError) {
+        guard let deliveryLimit else { return }
+        try access.renewIfNearLimit(batch, in: queue, deliveryLimit: deliveryLimit, timeout: Self.patience)
     }
 }

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardClient
 import ChardCrypto
 import OrderedCollections
 
@@ -47,9 +48,6 @@ package struct DeadHeaders: Sendable {
 
     package var requeues: Int { max(0, integer(Self.requeuesName) ?? 0) }
 
-    /// As often as the broker counted deliveries that failed (quorum queues).
-    var deliveryCount: Int { max(0, integer("x-acquired-count") ?? integer("x-delivery-count") ?? 0) }
-
     package func text(_ name: String) -> String? {
         switch headers[name] {
         case .string(let text) where !text.isEmpty: text
@@ -77,6 +75,6 @@ package struct DeadHeaders: Sendable {
         "x-chard-reason", "x-chard-error", "x-chard-queue", "x-chard-exchange", "x-chard-routing-key",
         "x-chard-worker", "x-chard-time", "x-chard-expiration", "x-chard-user-id", "x-chard-cc", "x-chard-bcc",
         "x-delivery-count", "x-acquired-count", "CC", "BCC", TaskMessage.tokenHeader,
-        TaskMessage.resendTokenHeader,
+        TaskMessage.resendTokenHeader, RunName.header,
     ]
 }

@@ -160,7 +160,7 @@ package final class DeadJob: Sendable {
                 chosen.append(one)
                 if case .one = order.selection { isOver = true }
             } else {
-                _ = try dead.renewIfWorn(one.tag, one.message, one.batch)
+                try dead.renewIfWorn(one.batch)
             }
         }
         state.withLock { $0.seen += seen }
@@ -188,8 +188,8 @@ package final class DeadJob: Sendable {
             if let last = chosen.last { progress.target = last.message.source }
             for case (_, .skip(let reason)) in judged { progress.skipped.add(reason) }
         }
-        for case (let one, .skip) in judged { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
-        for one in failures.keys.sorted().map({ chosen[$0] }) { _ = try dead.renewIfWorn(one.tag, one.message, one.batch) }
+        for case (let one, .skip) in judged { try dead.renewIfWorn(one.batch) }
+        for one in failures.keys.sorted().map({ chosen[$0] }) { try dead.renewIfWorn(one.batch) }
         return (sent.map(\.message.taskID), failures.values.first { $0.kind == .rejected })
     }
 }
@@ -212,6 +212,10 @@ extension DeadOrder {
             properties = (try? decoded.encoded()) ?? properties
         }
         var copy = BrokerMessage(exchange: "", routingKey: message.source, properties: properties, body: body)
+        // A lost task gets two dead letters if its reporter dies too, and its own receipt may still be stored.
+        if let run = message.properties?.headers?[RunName.header]?.stringValue {
+            copy.request(MessageToken(name: MessageToken.name(from: run), isRepeat: true))
+        }
         copy.cause = batch.deliveries.first?.moveCause ?? .sender
         return copy
     }

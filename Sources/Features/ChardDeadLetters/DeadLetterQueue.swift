@@ -22,7 +22,7 @@ package struct DeadLetterQueue: Sendable {
     private let configuration: WorkerConfiguration
     private let redaction: Redaction
     /// The real limit is unknown without the management API, so this assumes the lowest.
-    private static let deliveryLimit = 2
+    private static let deliveryLimit = DeliveryLimit.lowest
 
     package init(_ name: String, _ configuration: WorkerConfiguration, redaction: Redaction) {
         self.name = name

@@ -137,6 +137,7 @@ public final class Worker: Service {
     private func addBackgroundWork() {
         let core = core
         core.background.add { await core.leases.keep() }
+        core.background.add { await core.pipeline.lostRuns.run { try await core.isHolderAlive($0) } }
         core.background.add { await core.flow.run() }
         core.background.add { await QueueLimitWatch(core).run() }
         core.background.add { await core.suspendWhilePythonCannotSign() }
@@ -198,7 +199,7 @@ public final class Worker: Service {
             let session = core.celery.broker.session(name: nodename, logger: logger, waker: waker)
             var redis: (any RedisLink)?
             if let url = configuration.resultBackend.url {
-                let scripts = [RedisResultCommands.storeScript]
+                let scripts = [RedisResultCommands.storeScript, RedisRunRecords.startScript]
                 var options = RedisConnectionOptions(clientName: "chard worker", scripts: scripts)
                 options.responseTimeout = configuration.resultBackend.timeout
                 options.awaitsReplica = url.hasSuccessors

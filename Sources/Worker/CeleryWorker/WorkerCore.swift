@@ -51,6 +51,7 @@ final class WorkerCore: WorkerComponent {
     var intake: Intake { pipeline.intake }
     var runs: Runs { pipeline.runs }
     var outbox: Outbox { pipeline.resources.outbox }
+    var records: RunRecords { pipeline.resources.records }
     var settlement: Settlement { pipeline.settlement }
     var revocations: Revocations { pipeline.revocations }
     var overrides: TaskOverrides { pipeline.overrides }
@@ -70,6 +71,7 @@ extension WorkerCore {
     var connectionParts: ConsumerLoop.Parts {
         var setup = ConsumerSetup()
         setup.partitions = partitions?.settings.queues ?? []
+        setup.runHolder = records.holder
         setup.isStopping = { [broker] in broker.isDraining.load(ordering: .relaxed) }
         setup.report = { [troubles] attempt, error in troubles.note(attempt, error, isBypassed: true) }
         return ConsumerLoop.Parts(
@@ -79,6 +81,7 @@ extension WorkerCore {
             pool: pool,
             worn: DeliveryLimitGuard(context: context, outbox: outbox),
             outbox: outbox,
+            records: records,
             intake: intake,
             flow: flow,
             screening: pipeline.screening,

@@ -10,8 +10,8 @@ final class WorkerShutdown: Sendable {
     private enum Timeout {
         /// For cancelled tasks to end.
         static let cancellation = Duration.seconds(2)
-        /// For the leases of interrupted tasks to be released.
-        static let leaseRelease = Duration.seconds(5)
+        /// For interrupted tasks to release their leases, or to become dead letters.
+        static let interruption = Duration.seconds(5)
         /// For the work on messages that occupies no slot.
         static let workWithoutSlot = Duration.seconds(2)
         /// For results to be stored and messages to be acknowledged.
@@ -98,16 +98,16 @@ final class WorkerShutdown: Sendable {
         return isIdle
     }
 
-    /// Cancels the running tasks, kills the Python tasks that do not stop, and releases the leases of the others.
+    /// Cancels the running tasks, kills the Python tasks that do not stop, and settles the acknowledged others.
     private func interruptRunningTasks() async {
         let running = core.runs.running
         for run in running.all { run.stop(.shutdown) }
         await changes.wait(atMost: Timeout.cancellation) { running.count == 0 }
         await core.waitForSignalledPythonTasks(until: start + settings.gracePeriod)
         await core.killPythonTasks()
-        core.settlement.handBackLeases()
+        core.settlement.endAcknowledgedRuns()
         await core.settlement.abandonRuns()
-        await changes.wait(atMost: Timeout.leaseRelease) { !running.all.contains(where: \.hasLease) }
+        await changes.wait(atMost: Timeout.interruption) { !running.all.contains(where: \.isAcknowledged) }
     }
 
     // MARK: Connections
@@ -119,6 +119,7 @@ final class WorkerShutdown: Sendable {
         await changes.wait(atMost: Timeout.settlement) {
             core.outbox.isEmpty && broker.isSettled.load(ordering: .acquiring)
         }
+        broker.inBackground(core.celery.clock) { [core] in try? await core.pipeline.lostRuns.renew() }
         await changes.wait(atMost: Receipt.confirmationTime) { broker.hasCleanedUp }
         await waitForResultEchoes()
     }

@@ -127,7 +127,11 @@ package final class Engine: Sendable {
     }
 
     /// Creates the tracker of acknowledgements, for a caller that plays the broker's side of a connection.
-    package func makeAcknowledgements() -> Acknowledgements { Acknowledgements(core.pool, core.broker) }
+    package func makeAcknowledgements() -> Acknowledgements {
+        Acknowledgements(core.pool, core.broker, core.resources.records)
+    }
+
+    package var runHolder: RunHolder { core.resources.records.holder }
 
     package func makeConsumers(_ acknowledgements: Acknowledgements) -> ConsumerDriver {
         ConsumerDriver(core.pool, core.broker, acknowledgements, intake: core.intake, flow: core.flow)
@@ -188,6 +192,9 @@ package final class Engine: Sendable {
 
     /// Renews leases and requeues the tasks of dead workers, until it is cancelled.
     package func keepLeases() async { await core.leases.keep() }
+
+    /// Renews the records of runs and reports the runs of dead workers, until it is cancelled.
+    package func keepRecords(isAlive: @escaping LostRunSearch.Probe) async { await core.lostRuns.run(isAlive: isAlive) }
 
     /// Whether the engine has no message, and nothing left to release.
     package var isIdle: Bool {

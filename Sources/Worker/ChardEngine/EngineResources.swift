@@ -8,6 +8,7 @@ package final class EngineResources: Sendable {
     let log: RunLog
     let retrier: Retrier
     let tokens: MessageTokens
+    package let records: RunRecords
     /// The connection to the app's main process. Nil unless the worker runs a Python app.
     let python: PythonHelper?
     /// The options of an engine that runs in memory, as in tests. Nil in a real worker.
@@ -25,6 +26,7 @@ package final class EngineResources: Sendable {
         )
         log = RunLog(context)
         tokens = MessageTokens(context)
+        records = RunRecords(context, broker)
         pool = WorkerPool(context, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, context) }
         python?.buildMessages(for: context.celery)

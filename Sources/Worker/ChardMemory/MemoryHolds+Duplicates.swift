@@ -1,10 +1,7 @@
 import ChardClient
-import OrderedCollections
 
 /// The claims of unique tasks and the bursts of debounced tasks, under the rules of `DuplicateScripts`.
 extension MemoryHolds {
-    private static let lapsedRunsPerPage = 100
-
     struct StoredClaim {
         var claim: Claim
         /// When the holder took the claim. This and the next time give the claim's ages, which need the precision.
@@ -64,37 +61,16 @@ extension MemoryHolds {
         }
     }
 
-    package func startClaim(
-        _ change: ClaimChange,
-        from expected: Claim?,
-        watching run: String?
-    ) async throws -> ClaimSwap {
-        let swap = try await swap(change, from: expected)
-        if swap == .swapped, let run { try await watch(run, in: change.claim.queue) }
-        return swap
-    }
-
-    package func endClaim(
-        _ change: ClaimChange,
-        from held: Claim,
-        closingFor time: Duration,
-        watched run: String?
-    ) async throws -> Bool {
-        _ = try await swap(change, from: held)
-        try await close(held.id, succeeded: change.claim.state == .succeeded, for: time)
-        guard try await followers(of: held.id).isEmpty else { return true }
-        if let run { try await unwatch(run, in: held.queue) }
-        return false
-    }
-
-    private func swap(_ change: ClaimChange, from expected: Claim?) async throws -> ClaimSwap {
-        try await swapClaim(
+    package func endClaim(_ change: ClaimChange, from held: Claim, closingFor time: Duration) async throws -> Bool {
+        _ = try await swapClaim(
             change.key,
-            from: expected,
+            from: held,
             to: change.claim,
             lifetime: change.lifetime,
             listedFor: change.listedFor
         )
+        try await close(held.id, succeeded: change.claim.state == .succeeded, for: time)
+        return try await !followers(of: held.id).isEmpty
     }
 
     package func claimKeys(from offset: Int, count: Int) async throws -> [String] {
@@ -116,24 +92,5 @@ extension MemoryHolds {
 
     package func leaveBurst(_ key: String, member: String) async throws -> String? {
         try await perform { state, _ in state.bursts[key]?.remove(member) }
-    }
-
-    // MARK: Runs that hold a claim
-
-    package func watch(_ run: String, in queue: String) async throws {
-        try await perform { state, now in
-            state.watched[queue, default: [:]][run] = now + HoldLimits.lease.milliseconds
-        }
-    }
-
-    package func unwatch(_ run: String, in queue: String) async throws {
-        try await perform { state, _ in state.watched[queue]?[run] = nil }
-    }
-
-    package func lapsedRuns(in queue: String) async throws -> [String] {
-        try await perform { state, now in
-            let lapsed = state.watched[queue, default: [:]].filter { $0.value <= now }
-            return Array(lapsed.keys.prefix(Self.lapsedRunsPerPage))
-        }
     }
 }

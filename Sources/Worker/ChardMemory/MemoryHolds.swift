@@ -51,8 +51,6 @@ package struct MemoryHolds: HoldStore {
         var ends: [String: StoredEnd] = [:]
         /// For each queue, the tasks with followers that are checked in case they are lost.
         var followed: [String: OrderedDictionary<FollowedTask, CheckSchedule>] = [:]
-        /// For each queue, the runs that hold a claim, and when each counts as dead.
-        var watched: [String: OrderedDictionary<String, Int>] = [:]
 
         /// Removes a line's expired slots, and returns the number of slots that are still in use.
         mutating func removeExpiredSlots(of line: FlowLine, now: Int) -> Int {

@@ -68,8 +68,8 @@ extension MemoryResults {
 
     // MARK: Receipts
 
-    package func addReceipt(of message: MessageIdentity) async throws {
-        try await perform { state, now in state.receipts[message.receipt] = now }
+    package func addReceipt(_ receipt: UInt64) async throws {
+        try await perform { state, now in state.receipts[receipt] = now }
     }
 
     package func hasReceipt(of message: MessageIdentity) async throws -> Bool {

@@ -25,6 +25,7 @@ package struct MemoryResults: WorkerStore {
         var starts: [MessageIdentity: Starts] = [:]
         /// When each receipt was written, by `MemoryServers.now`.
         package var receipts: [UInt64: Int] = [:]
+        package var runs = MemoryRunRecords.State()
         var leases: [String: LeaseRecord] = [:]
         /// The attempts that have sent a retry.
         var retried: Set<Attempt> = []

@@ -199,7 +199,7 @@ struct RedisBrokerTests {
             _ = try await session.settle()
             link.hold(held)
             try await session.run { (connection) throws(BrokerError) in
-                (connection as? any ConfirmingConnection)?.acknowledgeBeforeStart(1, channel: Self.channel)
+                (connection as? any ConfirmingConnection)?.acknowledgeBeforeStart(1, channel: Self.channel, record: nil)
                 try connection.flushAcknowledgements()
             }
             try await eventually("it is on its way") { link.isHolding }

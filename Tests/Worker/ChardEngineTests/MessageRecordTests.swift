@@ -90,6 +90,20 @@ struct MessageRecordTests {
             reads: [.starts, .receipt],
             decision: .skip(.ended(.succeeded))
         ),
+        Row(
+            testDescription: "a task that was acknowledged early, and has started",
+            arrival: Arrival(isRepeat: true, hasUniqueID: true, hasEarlyReceipt: true),
+            stored: MessageRecord(hasReceipt: true),
+            reads: [.receipt],
+            decision: .skip(.started)
+        ),
+        Row(
+            testDescription: "a task that is acknowledged early, and was only prefetched",
+            arrival: Arrival(isRepeat: true, hasUniqueID: true, hasEarlyReceipt: true, maxStarts: 3),
+            stored: MessageRecord(starts: succeeded, hasReceipt: false),
+            reads: [.receipt, .starts],
+            decision: .run(isIDReused: true)
+        ),
     ]
 
     @Test(arguments: table) func theDecisionReadsOnlyWhatItNeeds(row: Row) {

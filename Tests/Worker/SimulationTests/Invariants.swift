@@ -23,6 +23,8 @@ struct Invariants {
         }
     }
 
+    private var failsRedis: Bool { has { if case .redisErrors = $0 { true } else { false } } }
+
     private var redelivers: Bool {
         has {
             switch $0 {
@@ -81,6 +83,9 @@ struct Invariants {
         if !redelivers, repeats >= sends(of: call) + call.requeues + call.crashes {
             problems.append("task \(call.number) runs twice")
         }
+        if rules.isAtMostOnce, !failsRedis, repeats >= sends(of: call) {
+            problems.append("task \(call.number) starts again although it was acknowledged early")
+        }
         if mustBeSkipped(run) { problems.append("task \(call.number) runs again although its success is stored") }
         if scenario.focus == .order, let earlier = overtaken(by: run) {
             problems.append("task \(call.number) starts before task \(earlier) has ended")
@@ -122,12 +127,25 @@ struct Invariants {
             return problem.map { "task \(call.number) \($0)" }
         }
         problems += servers.results { $0.leasesInUse }.map { "still leased: \($0)" }
+        problems += servers.results { $0.runs.names }.map { "still recorded: \($0)" }
+        problems += lostTasksWithoutDeadLetter(servers).map { "task \($0) was lost, and is no dead letter" }
         // Another tool's purge, or a copy that ends before its twin, leaves a claim that blocks no worker, and that a
         // producer finds to be dead.
         let toleratesWaiting = ledger.purges.contains { !$0.isComplete } || losesConnections
         problems += servers.holds { $0.held(at: servers.now) }.filter { !toleratesWaiting || !$0.hasPrefix("waiting") }
             .map { "still held: \($0)" }
         return problems
+    }
+
+    /// The tasks that have stopped with their worker, and have neither ended since nor become dead letters.
+    private func lostTasksWithoutDeadLetter(_ servers: MemoryServers) -> [Int] {
+        let dead = servers.broker { $0.ready.filter { $0.queue.hasSuffix(".dead") } }.map { Ledger.Attempt($0.message).id }
+        let lastRuns = Dictionary(ledger.runs.map { ($0.call.number, $0) }) { $1 }.values
+        return lastRuns.filter { run in
+            let call = run.call
+            guard scenario.rules[call.kind].isAtMostOnce, !run.isComplete, run.attempt >= call.retries else { return false }
+            return !ledger.revoked.contains(call.number) && !dead.contains(call.id)
+        }.map(\.call.number).sorted()
     }
 
     /// A replacement is sent as often as the task that it replaces.
@@ -181,7 +199,7 @@ struct Invariants {
         }
         let mayBeLost = redelivers && relatives.contains { scenario.rules[$0.kind].isAtMostOnce }
         guard let document, document.status.isReady else {
-            if isPurged(submission, relatives) || isLost(submission, relatives) { return nil }
+            if isPurged(submission, relatives) { return nil }
             // As in Celery, the tasks after a revoked one stay pending.
             if submission.single == nil, isCancelled { return nil }
             guard submission.single?.ignoresResult == true else { return "has no result" }
@@ -223,10 +241,5 @@ struct Invariants {
             submission.single?.claims == true
             || relatives.contains { $0.retries > 0 || ledger.submissions[$0.number]?.single?.countdown != nil }
         return ledger.purges.contains { submission.time <= $0.end || !$0.isComplete && mayTrustTheDead }
-    }
-
-    /// Only the caller that waits under the lost task's own id goes without a result.
-    private func isLost(_ submission: Ledger.Submission, _ relatives: [Scenario.Call]) -> Bool {
-        relatives.contains { ledger.lost.contains($0.number) && (submission.single == nil || $0.id == submission.id) }
     }
 }

@@ -42,8 +42,6 @@ final class Ledger: Sendable {
         /// When a worker stored the success of the task with this ID.
         var stored: [String: Double] = [:]
         var revoked: Set<Int> = []
-        /// Tasks that a crashed worker had acknowledged early.
-        var lost: Set<Int> = []
         var purges: [(end: Double, isComplete: Bool)] = []
         /// The attempts of Swift tasks that have asked for a retry, with their deliveries.
         var retrying: [Attempt: (worker: Int, tag: UInt64)] = [:]

@@ -35,7 +35,8 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
 
     private enum Frame {
         case acknowledge(Tag, multiple: Bool)
-        case acknowledgeBeforeStart(Tag)
+        case acknowledgeBeforeStart(Tag, record: String?)
+        case deleteRecords([String])
         case reject(Tag, requeue: Bool)
         case ping(UInt16)
     }
@@ -45,6 +46,7 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     var onProblem: (String) -> Void = { _ in }
     /// Called when the worker sends a message's acknowledgement.
     var onAcknowledge: (MemoryQueues.Entry, _ tag: UInt64) -> Void = { _, _ in }
+    var runHolder: RunHolder?
     private var unacknowledged: [Tag: MemoryQueues.Entry] = [:]
     private var sources: [Tag: (consumer: Int?, origin: BrokerDelivery.Origin)] = [:]
     private var lastTags: [UInt16: UInt64] = [:]
@@ -89,8 +91,10 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
         for frame in exchange(&frames, with: []) {
             switch frame {
             case .acknowledge(let tag, let multiple): for one in covered(by: tag, multiple) { _ = remove(one) }
-            case .acknowledgeBeforeStart(let tag):
-                _ = remove(tag)
+            case .deleteRecords(let names):
+                if let runHolder { servers.results { $0.runs.delete(names, of: runHolder) } }
+            case .acknowledgeBeforeStart(let tag, let record):
+                if let message = remove(tag)?.message, let record { write(record, of: message) }
                 events.append(.mayStart(channel: tag.channel, tag: tag.number))
             case .reject(let tag, let requeue):
                 if let entry = remove(tag), requeue { self.requeue(entry, tag) }
@@ -98,6 +102,18 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
             }
         }
         return events
+    }
+
+    private func write(_ record: String, of message: BrokerMessage) {
+        guard let runHolder else { return }
+        let stored = StoredMessage.encode(
+            exchange: message.exchange,
+            routingKey: message.routingKey,
+            properties: message.properties[...],
+            body: message.body[...],
+            keys: nil
+        )
+        servers.results { [now = servers.now] in $0.runs.write(record, message: stored, of: runHolder, now: now) }
     }
 
     func close() {
@@ -132,9 +148,11 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
         frames.append(.acknowledge(tag, multiple: multiple))
     }
 
-    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16) {
-        frames.append(.acknowledgeBeforeStart(Tag(channel: channel, number: tag)))
+    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16, record: String?) {
+        frames.append(.acknowledgeBeforeStart(Tag(channel: channel, number: tag), record: record))
     }
+
+    func deleteRecords(_ names: [String]) { frames.append(.deleteRecords(names)) }
 
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) {
         frames.append(.reject(Tag(channel: channel, number: tag), requeue: requeue))

@@ -150,6 +150,11 @@ final class SimulatedPython: PythonHost, PythonExecutor {
         try await results.meta(of: id).flatMap { $0.status.isReady ? $0.status : nil }
     }
 
+    func finishLostTask(_ message: PythonMessage, began: Double) async throws -> TaskState? {
+        let properties = try BasicProperties(decoding: message.bytes, range: message.properties)
+        return try await finalState(of: properties.headers?["id"]?.stringValue ?? "", task: "")
+    }
+
     func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments {
         FlowArguments(message, parameters: task.parameters)
     }

@@ -33,7 +33,8 @@ final class SimulatedWorker {
         self.number = number
         self.world = world
         link = world.link()
-        let stores = link.stores(withLeases: true)
+        var stores = link.stores(withLeases: true)
+        stores.runRecords = MemoryRunRecords(link: link)
         let celery = world.celery(stores)
         let code = SimulatedCode(worker: number, world)
         let ledger = world.ledger
@@ -73,6 +74,7 @@ final class SimulatedWorker {
         )
         self.engine = engine
         connection = SimulatedConnection(world.servers)
+        connection.runHolder = engine.runHolder
         acknowledgements = engine.makeAcknowledgements()
         consumers = engine.makeConsumers(acknowledgements)
         connection.onProblem = { problem in ledger.update { $0.problems.append(problem) } }
@@ -82,7 +84,12 @@ final class SimulatedWorker {
         }
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
         let hasLeases = world.scenario.rules.contains(where: \.isLeased)
-        keeping = [clock.spawn { await engine.keepFlow() }, clock.spawn { if hasLeases { await engine.keepLeases() } }]
+        let hasRecords = world.scenario.rules.contains(where: \.isAtMostOnce)
+        keeping = [
+            clock.spawn { await engine.keepFlow() },
+            clock.spawn { if hasLeases { await engine.keepLeases() } },
+            clock.spawn { if hasRecords { await engine.keepRecords { _ in false } } },
+        ]
         try consumers.serveAll(on: connection)
     }
 
@@ -131,9 +138,24 @@ final class SimulatedWorker {
 
     private func send(_ items: [Outbox.Item]) {
         _ = acknowledgements.add(items, on: connection)
+        writeRecords()
         try? acknowledgements.flush(on: connection)
         pingTime = pingTime.advanced(by: .seconds(1))
         _ = try? acknowledgements.confirm(on: connection, now: pingTime) { _ in true }
+    }
+
+    /// Does what `RecordWriter` does. The reply takes no time.
+    private func writeRecords() {
+        guard !world.hasLeases else { return }
+        let holder = engine.runHolder
+        let servers = link.servers
+        let ended = Swift.exchange(&acknowledgements.endedRecords, with: [])
+        servers.results { $0.runs.delete(ended, of: holder) }
+
+        let items = acknowledgements.takeUnrecorded()
+        let starts = items.compactMap { item in item.record.map { (record: $0, isValid: item.isChannelChecked) } }
+        let isWritten = servers.results { [now = servers.now] in $0.start(starts, of: holder, now: now) }
+        acknowledgements.recorded(items, isWritten ? .done : .contested)
     }
 
     /// Lets the broker count the consumers that are open now.
@@ -221,15 +243,10 @@ final class SimulatedWorker {
 
     func crash() {
         let now = world.clock.elapsed
-        let rules = world.scenario.rules
         world.ledger.update { state in
             for (index, run) in state.runs.enumerated() where run.worker == number {
                 state.runs[index].end = run.end ?? now
                 state.runs[index].settled = run.settled ?? now
-                // Its result may still be on its way to the store.
-                if rules[run.call.kind].isAtMostOnce, run.settled ?? now > now - 1 {
-                    state.lost.insert(run.call.number)
-                }
             }
         }
         disconnect()

@@ -15,7 +15,7 @@ final class World: Sendable {
     let redisFailsUntil = Atomic(0)
     /// Whether the broker's confirms to workers get lost. Workers need Redis to recognise the copies.
     let losesConfirms: Bool
-    private let hasLeases: Bool
+    let hasLeases: Bool
     /// As on Redis, or as on RabbitMQ.
     var dueOrigin: BrokerDelivery.Origin { hasLeases ? .due : .delayQueue }
     private let configuration: WorkerConfiguration

@@ -2,6 +2,7 @@
 
 import contextlib
 import importlib
+import json
 import logging
 import traceback
 from collections.abc import Iterator
@@ -104,6 +105,17 @@ class Endings:
                 return End(channel.FAILED, channel.REQUEUE, safe_repr(error))
             _run_handlers(request, error, sends_signal=False)
         return End(channel.FAILED, recorded.answer, safe_repr(error))
+
+    def finish_lost(self, message: Message, began: float) -> End:
+        """Returns the final state that a task of a dead worker has stored since the Unix time `began`, if any."""
+        request = self._request(message).request
+        backend = request.task.backend
+        state = backend.get_task_meta(request.id, cache=False)["status"] if stores_states(backend) else None
+        if state not in states.READY_STATES or _ended_before(request, began):
+            state = None
+        if state == states.SUCCESS:
+            chords.count_again(backend, request._context)
+        return End(channel.SUCCEEDED, result=json.dumps(state).encode())
 
     def failed(self, message: Message, exception: dict[str, Any], late: bool = False) -> End:
         """Stores a failure that the worker has decided on, and runs the task's handlers."""

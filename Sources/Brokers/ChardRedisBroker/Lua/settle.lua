@@ -8,9 +8,12 @@ local lease_id = ARGV[1]
 local acknowledged_count = tonumber(ARGV[2])
 local front_count = tonumber(ARGV[3])
 local back_count = tonumber(ARGV[4])
+-- The number of the arguments that follow for `recording.lua`.
+local record_argument_count = tonumber(ARGV[5])
+local first_record_argument = 6
 
 -- The receipts follow: those to acknowledge, those to requeue at the front, and those to requeue at the back.
-local first_acknowledged = 5
+local first_acknowledged = first_record_argument + record_argument_count
 local first_front = first_acknowledged + acknowledged_count
 local first_back = first_front + front_count
 
@@ -51,9 +54,14 @@ if not call('ZSCORE', leases_key, lease_id) then
 end
 
 -- An acknowledgement is a first write too.
-if acknowledged_count == 0 then
+if acknowledged_count == 0 or record_argument_count > 0 then
   -- include: full_server
   allow_full_server()
+end
+
+if record_argument_count > 0 then
+  -- include: recording
+  update_run_records(first_record_argument, first_acknowledged - 1)
 end
 
 local held_key = own_prefix .. 'held:' .. lease_id

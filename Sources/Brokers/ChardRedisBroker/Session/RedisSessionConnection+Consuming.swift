@@ -4,6 +4,7 @@ import ChardRedis
 extension RedisSessionConnection {
     func prepare(for worker: ConsumerSetup) throws(BrokerError) {
         isWorker = true
+        runHolder = worker.runHolder
         partitions = worker.partitions
         // Celery's senders drop a message for a partition that has no binding.
         for partition in worker.partitions { try queues.declare(partition) }

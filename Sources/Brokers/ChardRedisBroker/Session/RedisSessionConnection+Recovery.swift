@@ -15,16 +15,20 @@ extension RedisSessionConnection: ConfirmingConnection {
     struct Start {
         let channel: RedisChannel
         let tag: UInt64
+        /// The name of its run's record.
+        let record: String?
     }
 
     // MARK: Early acknowledgements
 
-    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16) {
+    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16, record: String?) {
         guard let channel = channels[channel], let held = channel.settle(tag) else { return }
         held.consumer.finishedCount += 1
         settlements.starting.append(held.serial)
-        starts[held.serial] = Start(channel: channel, tag: tag)
+        starts[held.serial] = Start(channel: channel, tag: tag, record: record)
     }
+
+    func deleteRecords(_ names: [String]) { settlements.endedRecords += names }
 
     /// The events for the starts that Redis has confirmed. From now on, their messages are the delegate's alone.
     func takeConfirmedStarts() -> [BrokerEvent] {

@@ -85,6 +85,8 @@ extension RedisSessionConnection {
             try loggingRefusal { () throws(BrokerError) in _ = try link.checked(reply, "updating a consumer") }
         case .waiter(let done):
             done()
+        case .command(let done):
+            done(Result { () throws(BrokerError) in try link.checked(reply, "talking to \(url)") })
         case .listCheck(let idle):
             let mayHaveMessages = reply.integer != 0
             if mayHaveMessages { for consumer in idle { consumer.wantsFetch = true } }

@@ -16,6 +16,8 @@ extension RedisSessionConnection {
         var back: [Int] = []
         /// The channels that get a `pong` when Redis has these settlements.
         var pings: [UInt16] = []
+        /// The names of the records to delete.
+        var endedRecords: [String] = []
 
         var hasMessages: Bool { !acknowledged.isEmpty || !starting.isEmpty || !front.isEmpty || !back.isEmpty }
 
@@ -25,6 +27,7 @@ extension RedisSessionConnection {
             front += other.front
             back += other.back
             pings += other.pings
+            endedRecords += other.endedRecords
         }
     }
 
@@ -53,6 +56,7 @@ extension RedisSessionConnection {
         case settle(Settlements, [Fetch])
         case operation(ScriptCall)
         case waiter(@Sendable () -> Void)
+        case command(Completion)
         /// Counts which lists of these idle consumers exist.
         case listCheck([RedisConsumer])
         case renewal
@@ -83,13 +87,14 @@ extension RedisSessionConnection {
         if operations.isEmpty { settlements.front += exchange(&requeuedAfterOperations, with: []) }
         if !fetching || upkeep.quietTime(at: now) == nil {
             // A consumer must be registered before it fetches, and its messages must be back before it leaves.
-            appendSettlement(fetching: fetching && !hasEnoughWork && operations.isEmpty, to: link)
+            appendSettlement(fetching: fetching && !hasEnoughWork && operations.isEmpty, at: now, to: link)
             appendOperations(to: link)
         }
         if fetching {
             appendTracking(to: link)
             appendListCheck(for: consumers.filter { $0.nextPoll <= now }, to: link)
         }
+        while let (command, done) = commands.popLast() { append(command, .command(done), to: link) }
         if now >= upkeep.next { appendUpkeep(now, to: link) }
 
         guard !round.isEmpty else { return }
@@ -130,9 +135,11 @@ extension RedisSessionConnection {
         while let done = waiters.popLast() { append(RedisCommand("PING"), .waiter(done), to: link) }
     }
 
-    private func appendSettlement(fetching: Bool, to link: RedisBrokerLink) {
+    private func appendSettlement(fetching: Bool, at now: MonotonicTime, to link: RedisBrokerLink) {
         var hasFetches: Bool { !singleFetches.isEmpty || consumers.contains(where: \.needsFetch) }
-        guard settlements.hasMessages || (fetching && hasFetches) else {
+        // Under load, a deletion soon finds a call that it can join.
+        let isDeletionDue = !settlements.endedRecords.isEmpty && now >= roundStart.advanced(by: Self.spacing)
+        guard settlements.hasMessages || isDeletionDue || (fetching && hasFetches) else {
             for channel in exchange(&settlements.pings, with: []) { post(.pong(channel: channel)) }
             return
         }
@@ -143,6 +150,7 @@ extension RedisSessionConnection {
         call.add(sent.acknowledged.count + sent.starting.count)
         call.add(sent.front.count)
         call.add(sent.back.count)
+        addRecords(of: sent, to: &call)
         for serial in sent.acknowledged + sent.starting { call.add(receipt: serial, of: lease) }
         // The newest first, so that the oldest ends up at the front.
         for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
@@ -151,6 +159,20 @@ extension RedisSessionConnection {
         if fetching, !singleFetches.isEmpty { fetchers += exchange(&singleFetches, with: []) }
         let fetches = fetchers.map { addFetch(of: $0, to: &call) }
         append(call, .settle(sent, fetches), to: link)
+    }
+
+    private func addRecords(of sent: Settlements, to call: inout ScriptCall) {
+        let records = sent.starting.compactMap { serial in starts[serial]?.record.map { (serial: serial, name: $0) } }
+        guard let runHolder, !records.isEmpty || !sent.endedRecords.isEmpty else { return call.add(0) }
+        call.add(3 + 2 * records.count + sent.endedRecords.count)
+        call.add(runHolder.name)
+        call.add(Int(runHolder.lease / .milliseconds(1)))
+        call.add(records.count)
+        for record in records {
+            call.add(receipt: record.serial, of: lease)
+            call.add(record.name)
+        }
+        for name in sent.endedRecords { call.add(name) }
     }
 
     private func addFetch(of consumer: RedisConsumer, to call: inout ScriptCall) -> Fetch {
@@ -232,7 +254,9 @@ extension RedisSessionConnection {
         // Only a silent server leaves a round unfinished.
         guard round.isEmpty else { return now.advanced(by: Self.silenceCheckInterval) }
         let spaced = roundStart.advanced(by: Self.spacing)
-        if now < spaced, consumers.contains(where: \.hasEnoughWork) { return spaced }
+        if now < spaced, !settlements.endedRecords.isEmpty || consumers.contains(where: \.hasEnoughWork) {
+            return spaced
+        }
         if upkeep.yieldsToCelery { return upkeep.quietTime(at: now) ?? now.advanced(by: Self.yieldingInterval) }
         return consumers.reduce(upkeep.next) { min($0, $1.nextDueCheck, $1.nextPoll) }
     }

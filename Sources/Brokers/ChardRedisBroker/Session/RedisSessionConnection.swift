@@ -38,6 +38,7 @@ final class RedisSessionConnection: BrokerConnection {
     var isEstablished = false
     /// Whether it has been prepared for a worker, which flushes in every turn.
     var isWorker = false
+    var runHolder: RunHolder?
     /// Whether it has consumed messages that need an acknowledgement, and its lease has not ended.
     var keepsDeliveries = false
 
@@ -66,6 +67,8 @@ final class RedisSessionConnection: BrokerConnection {
     var operations: [ScriptCall] = []
     /// They are called when Redis has the settlements and operations that came before them.
     var waiters: [@Sendable () -> Void] = []
+    /// Plain commands for the next round. They are not repeated after a failure.
+    var commands: [(RedisCommand, Completion)] = []
     /// The replies that are due, and since when.
     var round: Deque<Step> = []
     var roundStart = MonotonicTime(nanoseconds: 0)
@@ -150,10 +153,12 @@ final class RedisSessionConnection: BrokerConnection {
     /// The publisher, after Redis has replied to everything that came before.
     func settledPublisher() throws(BrokerError) -> RedisPublisher {
         finishRounds()
-        guard let publisher else {
-            throw failure ?? BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "not connected")
-        }
+        guard let publisher else { throw notConnected }
         return publisher
+    }
+
+    var notConnected: BrokerError {
+        failure ?? BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "not connected")
     }
 
     /// Makes a call that may be repeated. Nil if it has to wait for the end of an interruption.
@@ -241,10 +246,12 @@ final class RedisSessionConnection: BrokerConnection {
             case .settle(let sent, _): settlements.merge(sent)
             case .operation(let call): unconfirmed.append(call)
             case .waiter(let done): waiters.append(done)
+            case .command(let done): done(.failure(error))
             case .listCheck, .renewal, .extended, .expiredLeases, .role, .statistics, .ignored: break
             }
         }
         operations = unconfirmed + operations
+        failCommands()
         wake()
     }
 
@@ -297,6 +304,12 @@ final class RedisSessionConnection: BrokerConnection {
         keeper = nil
         for case .waiter(let done) in round { done() }
         for done in waiters { done() }
+        for case .command(let done) in exchange(&round, with: []) { done(.failure(notConnected)) }
+        failCommands()
+    }
+
+    private func failCommands() {
+        for (_, done) in exchange(&commands, with: []) { done(.failure(notConnected)) }
     }
 
     // MARK: Input

@@ -125,6 +125,8 @@ extension Celery {
         }
         // The holder's state is not this task's, so a worker lets this one wait.
         if stored.isStopping, rule.stage == .running { return .send }
+        // The holder may have died for good, which only a worker can wait to find out.
+        if stored.isAcknowledgedEarly { return .send }
         // Only a worker can give a caller the result of a task that stores none.
         if stored.ignoresResult, !own.ignoresResult { return .send }
         return .duplicate(of: stored.id)

@@ -19,6 +19,7 @@ package struct Claim: Sendable, Hashable {
     package static let header = "x-chard-claim"
     /// How long the record of a released claim stays.
     fileprivate static let releasedLifetime = HoldLimits.lease * 3
+    private static let earlySuffix = "/early"
 
     package var id: String
     /// Identifies the delivery while it is running; otherwise any text.
@@ -53,6 +54,12 @@ package struct Claim: Sendable, Hashable {
         set { delay = newValue ? HoldLimits.lease : .zero }
     }
 
+    /// Whether the running task would not run again if its worker died. Stored in the token, which older workers only
+    /// compare.
+    package var isAcknowledgedEarly: Bool { state == .running && token.hasSuffix(Self.earlySuffix) }
+
+    package mutating func markAsAcknowledgedEarly() { token += Self.earlySuffix }
+
     private var isAlive: Bool { state == .running && idle < HoldLimits.lease }
     private var isDelayed: Bool { delay > .zero && idle < delay + HoldLimits.lease }
 
@@ -68,6 +75,8 @@ package struct Claim: Sendable, Hashable {
         /// Whether it is a redelivery.
         package var isRepeat = false
         var isRetry = false
+        /// Whether the claim's task runs in the same worker, and so is certainly alive.
+        package var isHolderHere = false
 
         package init(id: String, waited: Duration = Duration.zero, isRepeat: Bool = false, isRetry: Bool = false) {
             self.id = id
@@ -86,7 +95,8 @@ package struct Claim: Sendable, Hashable {
         case followIfUnfinished
         /// Drop it with the stored result.
         case copy(succeeded: Bool)
-        /// The holder has the same id, and may be an earlier delivery of this very message. Or it is stopping.
+        /// The holder has the same id, and may be an earlier delivery of this very message. Or it is stopping,
+        /// or may have died before this message came.
         case wait
     }
 
@@ -102,7 +112,9 @@ package struct Claim: Sendable, Hashable {
         case .running:
             guard isAlive, rule.stage == .running || covers(candidate, under: rule) else { return .take }
             let awaitsStop = isStopping && rule.stage == .running
-            return isSameID || awaitsStop ? .wait : .follow
+            // Only a renewal after the message's arrival shows that the holder was alive then.
+            let mayBeDead = isAcknowledgedEarly && !candidate.isHolderHere && candidate.waited <= idle
+            return isSameID || awaitsStop || mayBeDead ? .wait : .follow
         case .succeeded: return covers(candidate, under: rule) ? .copy(succeeded: true) : .take
         case .failed:
             return isWithinPeriod(of: rule) && !isSameID ? .copy(succeeded: false) : .take

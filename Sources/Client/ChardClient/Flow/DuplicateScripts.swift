@@ -5,7 +5,6 @@ enum DuplicateScripts {
     static let all = [
         readClaim,
         swapClaim,
-        startClaim,
         endClaim,
         listClaims,
         burst,
@@ -16,13 +15,10 @@ enum DuplicateScripts {
         watchOriginal,
         dueOriginals,
         unwatchOriginal,
-        watchRun,
-        listExpiredRuns,
     ]
 
     static let readClaim = LuaLibrary.client.script(PackageResources.claim_read_lua)
     static let swapClaim = LuaLibrary.client.script(PackageResources.claim_swap_lua)
-    static let startClaim = LuaLibrary.client.script(PackageResources.claim_start_lua)
     static let endClaim = LuaLibrary.client.script(PackageResources.claim_end_lua)
     static let listClaims = LuaLibrary.client.script(PackageResources.claim_list_lua)
 
@@ -36,7 +32,4 @@ enum DuplicateScripts {
     static let watchOriginal = LuaLibrary.client.script(PackageResources.original_watch_lua)
     static let dueOriginals = LuaLibrary.client.script(PackageResources.original_take_due_lua)
     static let unwatchOriginal = LuaLibrary.client.script(PackageResources.original_unwatch_lua)
-
-    static let watchRun = LuaLibrary.client.script(PackageResources.run_watch_lua)
-    static let listExpiredRuns = LuaLibrary.client.script(PackageResources.run_list_expired_lua)
 }

@@ -16,7 +16,6 @@ extension FlowStore {
     private func followersKey(_ id: String) -> String { "\(prefix)same:\(id)" }
     private func endMarkKey(_ id: String) -> String { "\(prefix)ended:\(id)" }
     private func originalsKey(_ queue: String) -> String { "\(prefix)followed:\(queue)" }
-    private func runsKey(_ queue: String) -> String { "\(prefix)watched:\(queue)" }
 
     /// The keys that `original_keys.lua` describes.
     private func originalKeys(_ queue: String) -> [any RedisArgument] {
@@ -40,29 +39,13 @@ extension FlowStore {
         return ClaimSwap(reply: try await swap(from: expected, to: change, with: DuplicateScripts.swapClaim))
     }
 
-    func startClaim(_ change: ClaimChange, from expected: Claim?, watching run: String?) async throws -> ClaimSwap {
-        let reply = try await swap(
-            from: expected,
-            to: change,
-            with: DuplicateScripts.startClaim,
-            moreKeys: [runsKey(change.claim.queue)],
-            moreArguments: [run ?? "", HoldLimits.lease.milliseconds]
-        )
-        return ClaimSwap(reply: reply)
-    }
-
-    func endClaim(
-        _ change: ClaimChange,
-        from held: Claim,
-        closingFor time: Duration,
-        watched run: String?
-    ) async throws -> Bool {
+    func endClaim(_ change: ClaimChange, from held: Claim, closingFor time: Duration) async throws -> Bool {
         let reply = try await swap(
             from: held,
             to: change,
             with: DuplicateScripts.endClaim,
-            moreKeys: [runsKey(held.queue), followersKey(held.id)],
-            moreArguments: [run ?? "", time.milliseconds]
+            moreKeys: [followersKey(held.id)],
+            moreArguments: [time.milliseconds]
         )
         return reply.integer == 1
     }
@@ -172,23 +155,6 @@ extension FlowStore {
             arguments: [original.member]
         )
         return reply.integer == 1
-    }
-
-    // MARK: Runs
-
-    func watch(_ run: String, in queue: String) async throws {
-        let arguments: [any RedisArgument] = [run, HoldLimits.lease.milliseconds]
-        _ = try await client.evaluate(DuplicateScripts.watchRun, keys: [runsKey(queue)], arguments: arguments)
-    }
-
-    func unwatch(_ run: String, in queue: String) async throws {
-        _ = try await client.send(RedisCommand("ZREM", key: runsKey(queue), run))
-    }
-
-    func lapsedRuns(in queue: String) async throws -> [String] {
-        guard try await exists(runsKey(queue)) else { return [] }
-        let reply = try await client.evaluate(DuplicateScripts.listExpiredRuns, keys: [runsKey(queue)])
-        return reply.texts
     }
 
     /// Saves an idle worker a script, because some hosts bill each command in it.

@@ -5,7 +5,7 @@ import ChardRedis
 /// Receipts are one sorted set of message digests, by the time in milliseconds at which they were written. So a batch of results
 /// needs one command to add its receipts, and one to remove them.
 extension RedisResultCommands {
-    fileprivate var receiptsKey: String { globalPrefix + "chard-receipts" }
+    var receiptsKey: String { globalPrefix + "chard-receipts" }
 
     package func addReceipts(_ digests: [UInt64]) -> (commands: [UInt8], replies: Int) {
         let key = receiptsKey
@@ -31,8 +31,8 @@ extension RedisResultCommands {
 }
 
 extension RedisResults {
-    package func addReceipt(of message: MessageIdentity) async throws {
-        let batch = commands.addReceipts([message.receipt])
+    package func addReceipt(_ receipt: UInt64) async throws {
+        let batch = commands.addReceipts([receipt])
         _ = try await client.pipeline(encoded: batch.commands, count: batch.replies)
     }
 

@@ -52,17 +52,10 @@ package protocol HoldStore: LineStore, ThrottleStore, TurnStore {
         lifetime: Duration,
         listedFor: Duration
     ) async throws -> ClaimSwap
-    /// Combines `swapClaim` for a task that starts with `watch`, if the swap succeeds. This saves a round trip.
-    func startClaim(_ change: ClaimChange, from expected: Claim?, watching run: String?) async throws -> ClaimSwap
-    /// Combines `swapClaim` for a task that has ended with `close`, and with `unwatch` if the task has no followers.
+    /// Combines `swapClaim` for a task that has ended with `close`. This saves a round trip.
     ///
     /// - Returns: Whether the task has followers.
-    func endClaim(
-        _ change: ClaimChange,
-        from held: Claim,
-        closingFor time: Duration,
-        watched run: String?
-    ) async throws -> Bool
+    func endClaim(_ change: ClaimChange, from held: Claim, closingFor time: Duration) async throws -> Bool
     /// Returns a page of the keys that have a listed claim.
     func claimKeys(from offset: Int, count: Int) async throws -> [String]
 
@@ -96,12 +89,6 @@ package protocol HoldStore: LineStore, ThrottleStore, TurnStore {
     func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]?
     /// Removes a task from the list unless it has followers. Returns whether it was removed.
     func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool
-
-    /// Takes or renews a lease for a run that the broker would not deliver again.
-    func watch(_ run: String, in queue: String) async throws
-    func unwatch(_ run: String, in queue: String) async throws
-    /// Up to a hundred runs whose lease has expired.
-    func lapsedRuns(in queue: String) async throws -> [String]
 }
 
 /// The times and sizes that all implementations of ``HoldStore`` use.

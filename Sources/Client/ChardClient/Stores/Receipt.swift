@@ -1,8 +1,9 @@
 /// The outcome of trying to take a message's receipt, with ``ResultStore/takeReceipt(of:olderThan:)``.
 ///
-/// A receipt records that a message has finished, and that the broker may not have its acknowledgement yet. A worker
-/// writes it with the result, and removes it when the broker has handled the acknowledgement. A receipt that stays shows
-/// that the message will be delivered again. Without one, a result under the same ID may be that of an earlier message.
+/// A receipt records that a message must not start again, and that the broker may not have its acknowledgement yet. A
+/// worker writes it with the result, or before the start of a task that is acknowledged early. It removes the receipt
+/// when the broker has handled the acknowledgement, so one that stays shows that the message will be delivered again.
+/// Without one, a result under the same ID may be that of an earlier message.
 package enum Receipt: Sendable, Hashable {
     /// The message has no receipt.
     case missing
@@ -20,4 +21,8 @@ extension Receipt {
     ///
     /// A message that is redelivered later runs again.
     package static let lifetime = 3600
+
+    /// The name under which a redelivery leaves a mark among the receipts, for a worker that still has an earlier
+    /// delivery. It is never removed, and expires as they do.
+    package static func redeliveryMark(_ receipt: UInt64) -> UInt64 { ~receipt }
 }

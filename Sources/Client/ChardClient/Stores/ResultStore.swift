@@ -35,7 +35,7 @@ package protocol ResultStore: ResultBackend, ResultReader {
     /// Adds a ``Receipt``, which records that a message has finished and may not be acknowledged yet.
     ///
     /// Most receipts bypass this method, and are added in batches on the worker's own connection.
-    func addReceipt(of message: MessageIdentity) async throws
+    func addReceipt(_ receipt: UInt64) async throws
     func hasReceipt(of message: MessageIdentity) async throws -> Bool
     /// Removes the message's receipt, unless it is younger than `age`.
     func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt

@@ -8,6 +8,8 @@ package struct Stores: Sendable {
     /// The store for flow control; nil stands for a worker without Redis.
     package var holds: (any HoldStore)?
     package var clock: any EngineClock
+    /// Nil if tasks that are acknowledged early get no records.
+    package var runRecords: (any RunRecordStore)?
     /// Sessions and other shared state.
     package var state: (any StateStorage)?
 

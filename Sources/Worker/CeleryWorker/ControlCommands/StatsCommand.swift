@@ -24,6 +24,7 @@ struct StatsCommand: ControlCommand {
         stats["sessions"] = core.sessionStats
         var own = Self.own(core)
         own["certificates"] = CertificateReport(core.configuration.certificateFiles(of: "worker")).stats
+        own[WorkerCore.holderField] = .string(core.records.holder.name)
         own["memory"] = core.totalMemory.map(CeleryValue.int)
         stats["chard"] = .map(own.merging(core.appFields) { $1 })
         return .map(stats)

@@ -165,7 +165,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
             return
         case .drain: parts.broker.returnedCount.add(releasePartitions(), ordering: .relaxed)
         case .reopen(let lane, _) where releases.contains(lane.index): return
-        case .giveBack, .reopen, .fetch, .answer, .afterCancellations: break
+        case .giveBack, .reopen, .fetch, .answer, .afterCancellations, .command: break
         }
         losingOnError { () throws(BrokerError) in try consumers.carryOut(request, on: session.connection) }
     }

@@ -32,6 +32,7 @@ final class ConsumerLoop: ReactorSource {
         let pool: WorkerPool
         let worn: DeliveryLimitGuard
         let outbox: Outbox
+        let records: RunRecords
         let intake: Intake
         let flow: FlowSupervisor
         let screening: Screening
@@ -48,6 +49,7 @@ final class ConsumerLoop: ReactorSource {
     let redis: (any RedisLink)?
     let acknowledgements: Acknowledgements
     let consumers: ConsumerDriver
+    private let recordWriter: RecordWriter?
     /// Since when the broker has been unavailable while it keeps this worker's deliveries.
     var interruption: (start: MonotonicTime, error: BrokerError)?
     var releases = PartitionReleases()
@@ -82,7 +84,8 @@ final class ConsumerLoop: ReactorSource {
         results = parts.site.celery.results
         self.session = session
         self.redis = redis
-        acknowledgements = Acknowledgements(parts.pool, parts.broker)
+        acknowledgements = Acknowledgements(parts.pool, parts.broker, parts.records)
+        recordWriter = RecordWriter(parts.records, on: redis, acknowledgements)
         consumers = ConsumerDriver(parts.pool, parts.broker, acknowledgements, intake: parts.intake, flow: parts.flow)
         session.delegate = self
         redis?.handler = { [unowned self] reply in stored(reply) }
@@ -108,6 +111,7 @@ final class ConsumerLoop: ReactorSource {
         deadline = min(deadline, session.turn(now: now, ready: ready))
         if isDraining, interruption != nil { deadline = min(deadline, giveUpInterruptedSession(now)) }
         let hasSent = send(now)
+        if let recordWriter { deadline = min(deadline, recordWriter.turn(at: now)) }
         answer()
         if releases.isBusy { deadline = min(deadline, handOver(now)) }
         deadline = min(deadline, confirmAcknowledgements(now))
@@ -140,6 +144,7 @@ final class ConsumerLoop: ReactorSource {
         guard let batch = parts.outbox.take() else { return false }
         addReceipts(of: batch.ready)
         note(batch.ready)
+        recordWriter?.append(at: now)
         guard let redis, !batch.items.isEmpty else {
             redis?.flush()
             parts.outbox.recycle(batch)
@@ -166,7 +171,10 @@ final class ConsumerLoop: ReactorSource {
     }
 
     private func stored(_ reply: RedisBatchReply) {
-        guard let batch = storing.removeValue(forKey: reply.token) else { return handleReceipts(reply) }
+        guard let batch = storing.removeValue(forKey: reply.token) else {
+            if recordWriter?.handle(reply) != true { handleReceipts(reply) }
+            return
+        }
         let hasUsedReserve = !usingReserve.isEmpty && usingReserve.remove(reply.token) != nil
         switch reply.outcome {
         case .lost:
@@ -324,7 +332,6 @@ final class ConsumerLoop: ReactorSource {
 
     /// Whether tasks wait for this thread before they start, so that a pause would leave their slots idle.
     private var awaitsStarts: Bool {
-        parts.site.celery.broker.capabilities.contains(.leases)
-            && parts.pool.lanes.all.contains(where: \.hasEarlyAcknowledgements)
+        parts.records.store != nil && parts.pool.lanes.all.contains(where: \.hasEarlyAcknowledgements)
     }
 }

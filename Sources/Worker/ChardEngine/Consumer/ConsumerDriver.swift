@@ -1,3 +1,5 @@
+import ChardRedis
+import ChardRedisBroker
 import Logging
 import Synchronization
 
@@ -82,6 +84,12 @@ package final class ConsumerDriver {
             } else {
                 done()
             }
+        case .command(let command, let done):
+            guard let connection = connection as? any RedisCommandConnection else {
+                let attempt = "sending \(command.name)"
+                return done(.failure(BrokerError(kind: .unavailable, attempt: attempt, reason: "not connected")))
+            }
+            connection.send(command, then: done)
         // `ConsumerLoop` submits and handles these itself.
         case .release, .store, .start: break
         }

@@ -130,6 +130,8 @@ extension EventSink {
             end(run, .revoked(terminated: true, signum: signal, expired: false))
         case .cancelled: cancelled(run)
         case .ignored, .replaced: endedSilently(run)
+        case .interrupted where run.known.rules.delivery == .atMostOnce:
+            failed(run, .workerLost(Outcome.interruptionText), traceback: "")
         case .interrupted, .notStarted: break
         }
     }
@@ -146,7 +148,7 @@ extension EventSink {
             reportForRetry(run.message, run: run)
         default: ended(run, report.outcome)
         }
-        if record.deadLetter != nil { rejected(run, requeue: false) }
+        if let reason = record.deadLetter, reason != .workerLost { rejected(run, requeue: false) }
     }
 
     /// A message that is not run. Of those that can't be read nothing is told, as by Celery.
@@ -161,7 +163,7 @@ extension EventSink {
             // Not the exception's own repr (celery/worker/consumer/consumer.py, on_unknown_task).
             let name = PythonRepr.full(sender.exception.message.first ?? "")
             event = .failed(exception: "NotRegistered(\(name))", traceback: nil)
-        case .maxDeliveries: event = .failed(exception: sender.exception.pythonRepr, traceback: "")
+        case .maxDeliveries, .workerLost: event = .failed(exception: sender.exception.pythonRepr, traceback: "")
         case .undecodable, .contentDisallowed, .invalid, .rejected, .signature, .replay, .tooOld: return
         }
         add(sender.id, event, about: refusal.message.map { TaskEvent.Description($0, from: queue) }) {

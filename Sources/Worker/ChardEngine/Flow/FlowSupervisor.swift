@@ -112,7 +112,6 @@ package final class FlowSupervisor: EngineComponent {
         ) { [self] _ in
             try await renewer.renewAll()
             try await finder.keepOpen()
-            try await renewer.notifyFollowersOfDeadRuns(where: isControlled)
             return nil
         }
     }

@@ -47,6 +47,7 @@ final class Gates: Sendable {
             followers: followers,
             revocations: revocations,
             tokens: tokens,
+            running: services.runs.running,
             clock: clock
         )
         rates = flow.classifier.rates
@@ -68,7 +69,6 @@ final class Gates: Sendable {
                 debounce,
                 unique,
                 LineGate(lines: flow.lines, classifier: flow.classifier),
-                CrashWatchGate(flow: state),
             ]
 
         let charges = ChargeGate(

@@ -48,6 +48,7 @@ struct RecordGate: EngineComponent, Gate {
         arrival.isResent = run.message.isResent
         arrival.hasUniqueID = TaskID.isUnique(run.message.id)
         arrival.hasTag = run.identity.tag != 0
+        arrival.hasEarlyReceipt = resources.records.writesReceipt(atStartOf: run)
         arrival.maxStarts = run.known.rules.maxDeliveries
         return arrival
     }
@@ -56,6 +57,9 @@ struct RecordGate: EngineComponent, Gate {
         switch reason {
         case .copy:
             return resources.tokens.discardCopy(run)
+        case .started:
+            logger.info("Task \(run.message.label) was redelivered after it had started; skipping it")
+            return .discard
         case .ended(let outcome):
             logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
             if outcome == .succeeded, await !workflow.finishChord(run) { return .abandon }

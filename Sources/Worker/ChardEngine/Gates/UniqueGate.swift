@@ -12,6 +12,7 @@ struct UniqueGate: Gate {
     let followers: DuplicateResults
     let revocations: Revocations
     let tokens: MessageTokens
+    let running: RunningTasks
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool { run.holds?.rules.unique != nil }
@@ -60,25 +61,24 @@ struct UniqueGate: Gate {
         var own = Claim(id: run.message.id, token: TaskID.make(), state: .running)
         own.queue = run.delivery.lane.queue.name
         own.ignoresResult = run.ignoresResult
+        if run.known.rules.delivery == .atMostOnce { own.markAsAcknowledgedEarly() }
         let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
-        let change = ClaimChange(key, to: own, lifetime: held.lifetime, listedFor: HoldLimits.lease)
-        let watch = CrashWatchGate.watch(for: run)
-        holds.update { state in
-            state.claim = held
-            state.watch = watch
-        }
+        holds.update { $0.claim = held }
 
         // The swap is repeated until the stored claim is the one that the decision was based on.
         var expected: Claim?
         while true {
             let candidate = candidate(run)
-            let swap = try await store.startClaim(change, from: expected, watching: watch)
+            let swap = try await store.swapClaim(
+                key,
+                from: expected,
+                to: own,
+                lifetime: held.lifetime,
+                listedFor: HoldLimits.lease
+            )
             guard case .found(let other) = swap else { return .pass }
             if let other, let verdict = try await resolveConflict(with: other, as: candidate, run: run, under: rule) {
-                holds.update { state in
-                    state.claim = nil
-                    state.watch = nil
-                }
+                holds.update { $0.claim = nil }
                 return verdict
             }
             expected = other
@@ -104,6 +104,10 @@ struct UniqueGate: Gate {
         under rule: Uniqueness
     ) async throws -> Verdict? {
         let mayRun = rule.stage != .period
+        var candidate = candidate
+        if claim.isAcknowledgedEarly {
+            candidate.isHolderHere = running.all.contains { $0.holds?.current.claim?.claim.token == claim.token }
+        }
         switch claim.decide(candidate, rule) {
         case .take: return nil
         case .wait:

@@ -10,7 +10,7 @@ extension TaskLeases {
     /// Renews leases and looks for lapsed ones, until it is cancelled.
     package func keep() async {
         guard let leases = store else { return warnOfMissingLeases() }
-        let patience = Mutex(MonotonicTime(nanoseconds: 0))
+        let pause = OutagePause(lease: leases.duration, clock: clock)
         let loops = [
             BackgroundLoop("renewing leases", every: leases.duration / 3, for: celery, sharesWakeUps: true) {
                 [self] _ in
@@ -23,9 +23,7 @@ extension TaskLeases {
                 for: celery,
                 sharesWakeUps: true
             ) { [self] _ in
-                var until = patience.withLock { $0 }
-                defer { patience.withLock { $0 = until } }
-                try await moveLapsed(leases, &until)
+                try await moveLapsed(leases, pause)
                 return nil
             },
         ]
@@ -71,26 +69,16 @@ extension TaskLeases {
     // MARK: Watching
 
     /// Enqueues again what workers have left behind that died, hang, or are cut off.
-    ///
-    /// - Parameter patience: Until then nothing is taken away: Redis was gone, so nobody could renew, and every lease
-    ///   would seem to have lapsed. Its holders get the time of one lease to come back.
-    private func moveLapsed(_ leases: any LeaseLedger, _ patience: inout MonotonicTime) async throws {
+    private func moveLapsed(_ leases: any LeaseLedger, _ pause: OutagePause) async throws {
         var failure: (any Error)?
         // Others see to it; this worker's publisher is about to close.
         guard !broker.isDraining.load(ordering: .relaxed), store != nil else { return }
         for lane in pool.consumed where lane.hasLeases {
-            let (queue, asked) = (lane.queue.name, clock.now)
+            let queue = lane.queue.name
             do {
-                let entries = try await leases.due(queue)
-                let now = clock.now
-                // The client waits for a Redis that is away; so long an answer took only then.
-                if now.nanoseconds(since: asked) > min(leases.duration / 4, .seconds(1)).nanoseconds {
-                    patience = now.advanced(by: leases.duration)
-                }
-                guard now >= patience else { continue }
-                for entry in entries { try await move(entry, queue, leases) }
+                for entry in try await pause.search({ try await leases.due(queue) }) { try await move(entry, queue, leases) }
             } catch {
-                patience = clock.now.advanced(by: leases.duration)
+                pause.begin()
                 failure = error
             }
         }

@@ -15,6 +15,11 @@ package final class Acknowledgements {
     package var trackers: [DeliveryTracker]
     /// The receipts whose acknowledgements are confirmed. The caller removes them.
     package var confirmedReceipts: [UInt64] = []
+    /// The tasks that start when their records are written. See `takeUnrecorded`.
+    package internal(set) var unrecorded: [Outbox.Item] = []
+    /// The names of the records whose runs have stored their outcome. The caller deletes those that are not in the broker.
+    package var endedRecords: [String] = []
+    private let records: RunRecords
     private let lanes: LaneTable
     private let broker: ConsumerHandle
     private let clock: any EngineClock
@@ -25,7 +30,8 @@ package final class Acknowledgements {
     /// The tasks that wait for the confirmation of their early acknowledgement.
     private var starts: [Start: Outbox.Item] = [:]
 
-    package init(_ pool: WorkerPool, _ broker: ConsumerHandle) {
+    package init(_ pool: WorkerPool, _ broker: ConsumerHandle, _ records: RunRecords) {
+        self.records = records
         lanes = pool.lanes
         self.broker = broker
         clock = pool.clock
@@ -37,6 +43,7 @@ package final class Acknowledgements {
     package var unanswered: Int { trackers.reduce(0) { $0 + $1.unanswered } }
     /// Whether an acknowledgement waits for its confirmation, or a receipt for its removal.
     package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.contains { !$0.isEmpty } }
+    package var hasRecordWork: Bool { !unrecorded.isEmpty || !endedRecords.isEmpty }
 
     package func isConfirming(lane queueIndex: Int) -> Bool {
         let hasConfirmations = queueIndex < confirmations.count && !confirmations[queueIndex].isEmpty
@@ -53,19 +60,17 @@ package final class Acknowledgements {
             let lane = lanes[item.lane]
             // A delivery tag is valid only on the channel that delivered the message.
             let isCurrent = failure == nil && lane.epoch.load(ordering: .relaxed) == item.epoch
+            guard item.start == nil else {
+                if isCurrent { beginStart(of: item, on: connection) } else { refuseStart(of: item) }
+                continue
+            }
             if item.receipt != nil || item.cleanup != nil { awaitConfirmation(of: item, isCurrent: isCurrent) }
+            if let record = item.record {
+                records.end(record.name)
+                endedRecords.append(record.name)
+            }
 
-            if let start = item.start {
-                guard isCurrent, let connection = connection as? any ConfirmingConnection else {
-                    start(false)
-                    continue
-                }
-                connection.acknowledgeBeforeStart(item.tag, channel: lane.channel)
-                trackers[item.lane].answered(item.tag)
-                let key = Start(queueIndex: item.lane, tag: item.tag)
-                let replaced = starts.updateValue(item, forKey: key)
-                replaced?.start?(false)
-            } else if isCurrent, item.answer == .acknowledge {
+            if isCurrent, item.answer == .acknowledge {
                 trackers[item.lane].done(item.tag)
             } else if isCurrent, item.answer != .none {
                 do throws(BrokerError) {
@@ -86,6 +91,9 @@ package final class Acknowledgements {
             trackers[queueIndex].takeAcknowledgements { tag, multiple in
                 connection.acknowledge(tag, multiple: multiple, channel: channel)
             }
+        }
+        if records.isInBroker, !endedRecords.isEmpty {
+            (connection as? any ConfirmingConnection)?.deleteRecords(exchange(&endedRecords, with: []))
         }
         try connection.flushAcknowledgements()
     }
@@ -130,6 +138,10 @@ package final class Acknowledgements {
             let pending = confirmations[index].takeConfirmed()
             confirmedReceipts += pending.receipts
             run(pending.cleanups, isConfirmed: true)
+            for var item in pending.starts {
+                item.isChannelChecked = true
+                unrecorded.append(item)
+            }
         case .mayStart(let channel, let tag):
             guard let index = Lane.index(ofChannel: channel) else { return }
             starts.removeValue(forKey: Start(queueIndex: index, tag: tag))?.start?(true)
@@ -137,16 +149,50 @@ package final class Acknowledgements {
         }
     }
 
+    // MARK: Tasks that wait for their start
+
+    func isCurrent(_ item: Outbox.Item) -> Bool { lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch }
+
+    private func beginStart(of item: Outbox.Item, on connection: (any ConsumerConnection)?) {
+        guard records.isInBroker else { return awaitRecord(of: item) }
+        guard let connection = connection as? any ConfirmingConnection else { return refuseStart(of: item) }
+        if item.cleanup != nil { awaitConfirmation(of: item, isCurrent: true) }
+        connection.acknowledgeBeforeStart(item.tag, channel: lanes[item.lane].channel, record: item.record?.name)
+        trackers[item.lane].answered(item.tag)
+        let replaced = starts.updateValue(item, forKey: Start(queueIndex: item.lane, tag: item.tag))
+        replaced?.start?(false)
+    }
+
+    /// Ends the wait of a task whose message the broker delivers again.
+    func refuseStart(of item: Outbox.Item) {
+        awaitConfirmation(of: item, isCurrent: false)
+        item.start?(false)
+    }
+
+    func checkChannel(beforeStartOf item: Outbox.Item) {
+        guard isCurrent(item) else { return refuseStart(of: item) }
+        prepareConfirmations(for: item)
+        confirmations[item.lane].add(start: item)
+    }
+
+    // MARK: Confirmations
+
     private func awaitConfirmation(of item: Outbox.Item, isCurrent: Bool) {
         guard isCurrent else { return run(item.cleanup.map { [$0] } ?? [], isConfirmed: false) }
+        prepareConfirmations(for: item)
+        confirmations[item.lane].add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
+    }
+
+    @inline(__always)
+    private func prepareConfirmations(for item: Outbox.Item) {
         while confirmations.count <= item.lane { confirmations.append(Confirmations(epoch: item.epoch)) }
         if confirmations[item.lane].epoch != item.epoch { abandonConfirmations(of: item.lane, nextEpoch: item.epoch) }
-        confirmations[item.lane].add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
     }
 
     private func abandonConfirmations(of queueIndex: Int, nextEpoch: Int) {
         let abandoned = exchange(&confirmations[queueIndex], with: Confirmations(epoch: nextEpoch))
         run(abandoned.cleanups, isConfirmed: false)
+        for item in abandoned.starts { refuseStart(of: item) }
     }
 
     private func run(_ cleanups: [Cleanup], isConfirmed: Bool) {

@@ -24,6 +24,8 @@ enum Admission {
         var ignoresResult = false
         /// The lines of `text`, if it is meant to have several.
         var textLines: [String]?
+        /// Set if the message comes from the record of a run whose worker has died.
+        var lostRun: RunName?
 
         enum Revoked: Sendable {
             case expired
@@ -80,6 +82,7 @@ enum DeadLetterReason: String, Sendable {
     case invalid
     case unknownTask = "unknown-task"
     case maxDeliveries = "max-deliveries"
+    case workerLost = "worker-lost"
     case rejected
     case signature
     case replay

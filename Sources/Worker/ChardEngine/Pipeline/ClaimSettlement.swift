@@ -32,11 +32,7 @@ struct ClaimSettlement: WorkerComponent {
             guard let held else { return try await followers.close(message.id, with: finalState, holds.rules) }
             // The claim ends first, because a caller that has the result must be able to start a new run.
             let hasFollowers = try await endClaim(held, of: holds, succeeded: finalState.succeeded)
-            if hasFollowers {
-                try await followers.notifyFollowers(with: finalState)
-            } else {
-                holds.update { $0.watch = nil }
-            }
+            if hasFollowers { try await followers.notifyFollowers(with: finalState) }
 
         case .refused(let finalState):
             if let held {
@@ -100,7 +96,7 @@ struct ClaimSettlement: WorkerComponent {
         let listedFor = held.rule.stage == .period ? held.rule.time : .zero
         let change = ClaimChange(held.key, to: ended, lifetime: held.lifetime, listedFor: listedFor)
         let retention = DuplicateResults.retention(under: holds.rules)
-        return try await store.endClaim(change, from: held.claim, closingFor: retention, watched: holds.current.watch)
+        return try await store.endClaim(change, from: held.claim, closingFor: retention)
     }
 
     /// Releases what a message acquired before this delivery: from its producer, or before it waited.

@@ -9,8 +9,10 @@ struct Confirmations {
     struct Pending {
         var receipts: [UInt64] = []
         var cleanups: [Cleanup] = []
+        /// The tasks that may start only if the channel is still open.
+        var starts: [Outbox.Item] = []
 
-        var isEmpty: Bool { receipts.isEmpty && cleanups.isEmpty }
+        var isEmpty: Bool { receipts.isEmpty && cleanups.isEmpty && starts.isEmpty }
     }
 
     /// The least time between two pings, in nanoseconds. Under load, one ping covers many acknowledgements.
@@ -26,9 +28,15 @@ struct Confirmations {
 
     var isEmpty: Bool { awaitingPing.isEmpty && awaitingReply.isEmpty }
     var cleanups: [Cleanup] { awaitingReply.cleanups + awaitingPing.cleanups }
+    var starts: [Outbox.Item] { awaitingReply.starts + awaitingPing.starts }
 
     /// When the next ping is due. Nil if none is needed, or one is under way.
-    var due: MonotonicTime? { awaitingPing.isEmpty || !awaitingReply.isEmpty ? nil : nextPing }
+    var due: MonotonicTime? {
+        guard !awaitingPing.isEmpty, awaitingReply.isEmpty else { return nil }
+        return awaitingPing.starts.isEmpty ? nextPing : MonotonicTime(nanoseconds: 0)
+    }
+
+    mutating func add(start: Outbox.Item) { awaitingPing.starts.append(start) }
 
     mutating func add(receipt: UInt64?, cleanup: Cleanup?) {
         if let receipt { awaitingPing.receipts.append(receipt) }

@@ -1,4 +1,5 @@
 import ChardIO
+import ChardRedis
 import Synchronization
 
 /// Lets other threads send requests to the thread that owns the broker connection (`ConsumerLoop`), and read its
@@ -27,6 +28,8 @@ package final class ConsumerHandle: Sendable {
         case answer(@Sendable () -> Void)
         /// Call the closure when the broker no longer counts the consumers that were cancelled before.
         case afterCancellations(@Sendable () -> Void)
+        /// Send a command to a Redis broker, which saves the worker another connection.
+        case command(RedisCommand, @Sendable (Result<RedisValue, BrokerError>) -> Void)
     }
 
     private struct State {

@@ -8,6 +8,8 @@ package final class Delivery: Sendable {
     let lane: Lane
     /// False while it is sent to wait elsewhere from among the prefetched messages.
     let hasSlot: Bool
+    /// Whether it comes from the record of a lost run, so that the broker gets no answer and cannot take it back.
+    let isRecorded: Bool
     /// The lease that takes the broker's place, where the task has one.
     package let hold: LeaseHold?
 
@@ -15,6 +17,16 @@ package final class Delivery: Sendable {
         self.entry = entry
         self.lane = lane
         self.hasSlot = hasSlot
+        isRecorded = false
+        hold = nil
+    }
+
+    /// The message in the record of a lost run.
+    init(recorded batch: DeliveryBatch, lane: Lane) {
+        entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: Lane.noEpoch)
+        self.lane = lane
+        hasSlot = false
+        isRecorded = true
         hold = nil
     }
 
@@ -23,6 +35,7 @@ package final class Delivery: Sendable {
         entry = delivery.entry
         lane = delivery.lane
         hasSlot = true
+        isRecorded = false
         self.hold = hold
     }
 
@@ -58,7 +71,7 @@ package final class Delivery: Sendable {
     /// Whether the message is ours: an acknowledgement would still reach the broker, or its lease holds.
     package var isCurrent: Bool {
         if let hold, !hold.isWaiting { return hold.isHeld }
-        return lane.epoch.load(ordering: .relaxed) == epoch
+        return lane.epoch.load(ordering: .relaxed) == epoch || isRecorded
     }
 
     /// Whether other tasks may use its slot while it waits for a confirm. Partitions and leases depend on the slot.

@@ -54,16 +54,14 @@ final class HoldReleaser: EngineComponent {
         if delivery.hasSlot { pool.runners.finished(lane: delivery.lane.index) }
     }
 
-    /// Releases slots, a claim and a crash watch. It is also called for a watch that a late renewal has restored. A
-    /// slot must be released only once, because it may pass to another task.
-    func release(_ held: Holds.State, _ lane: Lane) {
+    /// Releases slots and a claim. A slot must be released only once, because it may pass to another task.
+    private func release(_ held: Holds.State, _ lane: Lane) {
         for slot in [held.turn, held.slot].compactMap(\.self) { lines.permits.release(slot, in: lane) }
-        guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
+        guard let store = flow.store, let claim = held.claim else { return }
         broker.inBackground(clock) { [self] in
             let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }
             await retrier.briefly("releasing a unique task's claim", until: isDraining) {
-                if let claim = held.claim { try await self.claims(in: store).markWaiting(claim, delay: .zero) }
-                if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
+                try await self.claims(in: store).markWaiting(claim, delay: .zero)
             }
         }
     }

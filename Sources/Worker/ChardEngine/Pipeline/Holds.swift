@@ -40,8 +40,6 @@ final class Holds: Sendable {
         var turn: Slot?
         var slot: Slot?
         var claim: HeldClaim?
-        /// The entry that `CrashWatchGate` has registered for the run.
-        var watch: String?
         /// The throttle that the task was charged to, which `Throttled` pauses.
         var throttle: KeyedLine.Scope?
         /// The task's arguments, which are parsed once for all gates.

@@ -15,8 +15,12 @@ package final class Outbox: Sendable {
         /// The digest of the ``Receipt`` that is written with the result.
         package var receipt: UInt64?
         package var cleanup: Cleanup?
-        /// Set if the task starts only when the broker has confirmed this acknowledgement. Called once, with whether it has.
+        /// Set if the task starts only when this acknowledgement or its record is confirmed. Called once.
         var start: (@Sendable (_ isConfirmed: Bool) -> Void)?
+        /// With `start`, the record to write. Without it, the record to delete when the item's result is stored.
+        package var record: RunRecord?
+        /// Whether the broker has just shown that the delivery's channel is open.
+        package var isChannelChecked = false
     }
 
     package struct Batch: Sendable {
@@ -163,12 +167,18 @@ package final class Outbox: Sendable {
 extension Outbox.Item {
     init(_ delivery: Delivery, _ answer: SettlementPlan.Answer) {
         // The broker has had its answer when the lease was taken.
-        let isAnswered = delivery.hold.map { !$0.isWaiting } ?? false
+        let isAnswered = delivery.hold.map { !$0.isWaiting } ?? delivery.isRecorded
         self.init(
             lane: delivery.lane.index,
             epoch: delivery.epoch,
             tag: delivery.frame.deliveryTag,
             answer: isAnswered ? .none : answer
         )
+    }
+
+    /// An item that only deletes a run's record.
+    init(endingRecord name: String, of delivery: Delivery) {
+        self.init(delivery, .none)
+        record = RunRecord(name: name)
     }
 }

@@ -30,6 +30,9 @@ struct TaskCrashed: Error {
 }
 
 extension Outcome {
+    /// The error of a task that was acknowledged early, and that a shutdown has interrupted.
+    static let interruptionText = "Worker exited before the task finished"
+
     var isSuccess: Bool { if case .succeeded = self { true } else { false } }
     var isCrash: Bool { if case .crashed = self { true } else { false } }
 

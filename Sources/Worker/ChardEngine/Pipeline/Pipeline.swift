@@ -27,6 +27,7 @@ package final class Pipeline: EngineComponent {
     package let postponement: Postponement
     package let flow: FlowSupervisor
     package let leases: TaskLeases
+    package let lostRuns: LostRunSearch
     package let services: TaskServices
     package let screening: Screening
     package let prefetchWatch: PrefetchWatch
@@ -64,6 +65,7 @@ package final class Pipeline: EngineComponent {
         let results = ResultWriter(services, leases)
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
         let refusals = RefusalHandler(runs: runs, results: results)
+        lostRuns = LostRunSearch(LostRunReporter(refusals: refusals, workflow: services.workflow, flow: flowParts))
         let lines = flowParts.lines
 
         let parts = Intake.Parts(

@@ -18,9 +18,8 @@ struct RefusalHandler: EngineComponent {
         // Each of the next steps fails if the message was requeued meanwhile.
         var plan = SettlementPlan(refusal, keepsRejected: isKept)
         if case .deadLetter(let reason, let text) = plan.publication {
-            guard await DeadLetters(resources: resources).move(delivery, reason, text, isOnlyCopy: false) else {
-                return
-            }
+            let letters = DeadLetters(resources: resources, lostRun: refusal.lostRun)
+            guard await letters.move(delivery, reason, text, isOnlyCopy: false) else { return }
         }
         if let python {
             guard await python.record(refusal, of: delivery) else { return }
@@ -37,7 +36,8 @@ struct RefusalHandler: EngineComponent {
             plan.report = nil
             document = nil
         }
-        let item = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
+        var item = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
+        if let name = refusal.lostRun { item.record = RunRecord(name: name.text) }
         _ = await results.deliver(
             document,
             under: plan,

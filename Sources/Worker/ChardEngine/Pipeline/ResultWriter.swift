@@ -62,8 +62,8 @@ final class ResultWriter: EngineComponent {
         let item = Outbox.Item(run, plan.answer, hasReceipt: hasReceipt)
         // A workflow's state is stored long before the batch with the acknowledgement is sent, so its receipt cannot
         // wait for that batch.
-        if plan.report != nil, item.receipt != nil, let results = services.results {
-            await pool.runners.uncancelled { try? await results.addReceipt(of: run.identity) }
+        if plan.report != nil, let receipt = item.receipt, let results = services.results {
+            await pool.runners.uncancelled { try? await results.addReceipt(receipt) }
         }
         let document = services.documents.document(plan, run)
         return await deliver(

@@ -84,10 +84,8 @@ package final class RunLog: WorkerComponent {
                 metadata: details
             )
         case .interrupted:
-            logger.warning(
-                "\(task) was stopped by the worker's shutdown; the broker will redeliver it",
-                metadata: details
-            )
+            let fate = run.known.rules.delivery == .atMostOnce ? "it has failed" : "the broker will redeliver it"
+            logger.warning("\(task) was stopped by the worker's shutdown; \(fate)", metadata: details)
         }
     }
 }

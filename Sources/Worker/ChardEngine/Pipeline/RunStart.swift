@@ -11,7 +11,7 @@ struct RunStart: WorkerComponent {
     let outbox: Outbox
     let log: RunLog
     let services: TaskServices
-    private let awaitsAcknowledgements: Bool
+    private let records: RunRecords
 
     init(_ services: TaskServices) {
         self.services = services
@@ -20,7 +20,7 @@ struct RunStart: WorkerComponent {
         events = services.events
         outbox = services.outbox
         log = services.log
-        awaitsAcknowledgements = services.celery.broker.capabilities.contains(.leases)
+        records = services.resources.records
     }
 
     /// Sends Celery's early acknowledgement, notifies monitors, and starts the run's clock.
@@ -34,7 +34,8 @@ struct RunStart: WorkerComponent {
         }
 
         run.pause()
-        var item = Outbox.Item(run, .acknowledge)
+        var item = acknowledgement(of: run)
+        item.record = records.begin(run)
         // As under Celery, a task does not expire while it waits for a child, so an expiry in the past is ignored.
         let expiry = run.message.expires.map(\.microsecondsSince1970).flatMap { $0 >= clock.wallTime ? $0 : nil }
         item.start = { isConfirmed in
@@ -71,19 +72,23 @@ struct RunStart: WorkerComponent {
         RunReport(run.state.withLock(\.hasExpired) ? .revoked(reason: "expired") : .notStarted)
     }
 
-    /// Whether the task starts only after the broker has confirmed its early acknowledgement. Where deliveries outlive
-    /// the connection, a disconnected worker would otherwise run its whole prefetch, and then lose it to another
-    /// worker.
+    /// Whether the task starts only after its early acknowledgement or its record is confirmed. A disconnected worker
+    /// would otherwise run its whole prefetch, and then lose it to another worker.
     @inline(__always)
     private func awaitsAcknowledgement(_ run: TaskRun) -> Bool {
-        awaitsAcknowledgements && run.known.rules.delivery == .atMostOnce
+        run.known.rules.delivery == .atMostOnce && (records.isInBroker || records.applies(to: run))
+    }
+
+    private func acknowledgement(of run: TaskRun) -> Outbox.Item {
+        run.state.withLock { $0.isAcknowledged = true }
+        return Outbox.Item(run, .acknowledge)
     }
 
     @inline(__always)
     private func announceAtOnce(_ run: TaskRun) {
         notifyMonitors(run)
         guard run.known.rules.delivery == .atMostOnce else { return }
-        outbox.append(Outbox.Item(run, .acknowledge))
+        outbox.append(acknowledgement(of: run))
         outbox.flush()
     }
 

@@ -27,11 +27,12 @@ package final class Runs: EngineComponent {
     func finish(_ run: TaskRun) {
         // The span ends first, because a stopping worker exports its spans as soon as no run is left.
         if isTraced { run.span?.end() }
-        let (hasLentSlot, cleanup, isFinal) = run.state.withLock { state in
+        let (hasLentSlot, cleanup, isFinal, record) = run.state.withLock { state in
             state.isSettled = true
             state.handle = nil
-            return (exchange(&state.hasLentSlot, with: false), state.takeCleanup(), state.isFinal)
+            return (exchange(&state.hasLentSlot, with: false), state.takeCleanup(), state.isFinal, state.takeRecordName())
         }
+        if let record { outbox.append(Outbox.Item(endingRecord: record, of: run.delivery)) }
         if hasLentSlot { pool.takeBackSlot(of: run.delivery.lane) }
         if let cleanup { broker.inBackground(clock) { await cleanup(isFinal) } }
         running.remove(run)

@@ -83,9 +83,9 @@ extension Settlement {
         )
     }
 
-    /// Releases the leases of runs that have ignored a stop.
-    package func handBackLeases() {
-        for run in active where run.hasLease { end(run, .shutdown, as: .interrupted) }
+    /// Settles the runs that have ignored a stop, and whose messages the broker would not deliver again.
+    package func endAcknowledgedRuns() {
+        for run in active where run.isAcknowledged { end(run, .shutdown, as: .interrupted) }
     }
 
     /// Call it when the worker exits while runs are still active, so that their starts do not count as crashes.
@@ -101,6 +101,9 @@ extension Settlement {
 extension TaskRun {
     /// Whether the run holds a lease, so that it does not depend on its message.
     package var hasLease: Bool { delivery.hold?.isHeld ?? false }
+
+    /// Whether the broker no longer has the run's message.
+    package var isAcknowledged: Bool { hasLease || state.withLock(\.isAcknowledged) }
 
     /// Marks the stack as being read, by storing an empty one. Returns false if an earlier check has done so.
     fileprivate func beginReadingStackAtLimit() -> Bool {

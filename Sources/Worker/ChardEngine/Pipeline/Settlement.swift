@@ -38,6 +38,10 @@ package final class Settlement: EngineComponent {
     /// Settles a run that the caller has claimed. If the message is requeued during a step, the later steps are
     /// skipped.
     func carryOut(_ initialReport: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
+        // The broker still has the message of a task that was interrupted before its early acknowledgement.
+        if case .interrupted = initialReport.outcome, run.known.rules.delivery == .atMostOnce, !run.isAcknowledged {
+            return await carryOut(RunReport(.notStarted), of: run, isCodeRunning: isCodeRunning)
+        }
         runs.takeBackSlot(of: run)
         // During an alarm the result stays in memory, and so does the next step that carries it.
         let size = 2 * initialReport.outcome.resultSize

@@ -100,8 +100,8 @@ package struct SettlementPlan: Sendable {
             break
         case .interrupted where delivery == .atMostOnce:
             // Nobody gets the message again; its sender shall not wait for ever.
-            let exception = ExceptionRecord.workerLost("Worker exited before the task finished")
-            store(exception, traceback: nil, isInWorkflow)
+            if keepsRejected { publication = .deadLetter(.workerLost, Outcome.interruptionText) }
+            store(.workerLost(Outcome.interruptionText), traceback: nil, isInWorkflow)
         case .interrupted:
             answer = .none
         }

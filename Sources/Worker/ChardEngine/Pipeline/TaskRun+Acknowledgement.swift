@@ -42,6 +42,8 @@ extension TaskRun {
 }
 
 extension TaskRun.State {
+    mutating func takeRecordName() -> String? { isAcknowledged && rare.recordName != nil ? rare.recordName.take() : nil }
+
     mutating func takeCleanup() -> Cleanup? {
         guard !cleanups.isEmpty else { return nil }
         let all = exchange(&cleanups, with: [])
@@ -55,11 +57,14 @@ extension Outbox.Item {
     /// - Parameter hasReceipt: Whether a redelivery must be skipped. See ``Receipt``.
     init(_ run: TaskRun, _ answer: SettlementPlan.Answer, hasReceipt: Bool = false) {
         self.init(run.delivery, answer)
+        if run.known.rules.delivery == .atMostOnce {
+            record = run.state.withLock { $0.takeRecordName() }.map { RunRecord(name: $0) }
+        }
         guard self.answer == .acknowledge || self.answer == .reject else { return }
         cleanup = run.takeCleanup()
         if hasReceipt, run.delivery.lane.queue.broadcast == nil { receipt = run.identity.receipt }
     }
 
     /// This item without its ack or nack, for a message whose channel has closed. Its cleanup still runs.
-    var withdrawn: Self { Self(lane: lane, epoch: epoch, tag: tag, answer: .none, cleanup: cleanup) }
+    var withdrawn: Self { Self(lane: lane, epoch: epoch, tag: tag, answer: .none, cleanup: cleanup, record: record) }
 }

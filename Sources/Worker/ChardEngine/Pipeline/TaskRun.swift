@@ -32,6 +32,8 @@ package final class TaskRun: Sendable {
         var isIDReused = false
         var hasTakenReceipt = false
         var passed = GateRecord()
+        /// Whether its early acknowledgement is sent or on its way.
+        var isAcknowledged = false
         /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
         var hasExpired = false
         /// Whether `passed.assignedName` is recorded for a redelivery.
@@ -64,6 +66,8 @@ package final class TaskRun: Sendable {
     }
 
     package struct RareState: RareFields {
+        /// The name of its record in the `RunRecordStore`, until an item of the outbox ends that record.
+        var recordName: String?
         /// Identifies this start in the count; nil if it was not counted.
         var startToken: String?
         /// The queue that counts its starts, where there is no Redis.

@@ -47,8 +47,7 @@ struct PythonFailureHandler: EngineComponent {
         var request: Request
         switch outcome {
         case .failed(let exception, _): request = self.request(forFailure: exception, of: run)
-        case .interrupted where !acksLate:
-            request = .failed(with: .workerLost("Worker exited before the task finished"))
+        case .interrupted where !acksLate: return await recordInterruption(of: run)
         case .revoked(let reason):
             // The task may have been waiting for a child, so its early acknowledgement may not have been sent.
             if !acksLate { outbox.answer(run.delivery, .acknowledge) }
@@ -60,6 +59,15 @@ struct PythonFailureHandler: EngineComponent {
         request.arguments["late"] = .bool(acksLate)
         request.fallback = PythonJobResult(request.name == .revoked ? .revoked : .failed, text: request.name.rawValue)
         return await send(request, delivery: run.delivery, message: run.message, isOnlyCopy: !acksLate)?.report
+    }
+
+    /// Fails a task that the broker will not deliver again, and has its message dead-lettered.
+    private func recordInterruption(of run: TaskRun) async -> RunReport? {
+        let request = Request.failed(with: .workerLost(Outcome.interruptionText))
+        var report = await send(request, delivery: run.delivery, message: run.message, isOnlyCopy: true)?.report
+        report?.record?.deadLetter = .workerLost
+        if report?.record?.text.isEmpty == true { report?.record?.text = Outcome.interruptionText }
+        return report
     }
 
     /// Fails the task in the app, and has its message dead-lettered.
@@ -122,7 +130,7 @@ struct PythonFailureHandler: EngineComponent {
         case nil:
             guard stores else { return nil }
             return Request(name: .revoked, arguments: ["reason": refusal.revoked == .expired ? "expired" : "revoked"])
-        case .maxDeliveries, .rejected:
+        case .maxDeliveries, .workerLost, .rejected:
             guard stores else { return nil }
             return Request(name: .failed, arguments: ["exception": exception])
         case .unknownTask, .undecodable, .contentDisallowed, .invalid:

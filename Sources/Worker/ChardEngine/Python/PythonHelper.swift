@@ -121,6 +121,12 @@ package struct PythonHelper: Sendable {
         return state.stringValue.map(TaskState.init(rawValue:))
     }
 
+    /// Returns the final state that a lost task has stored since `began`, and completes its count in its chord.
+    func finishLostTask(_ message: PythonMessage, began: Double) async throws -> TaskState? {
+        let state = try await value("finish_lost", ["began": .double(began)], about: message)
+        return state.stringValue.map(TaskState.init(rawValue:))
+    }
+
     /// Calls a Python task as the inline errback of a task that is not Python's.
     func callErrback(_ task: String, _ arguments: TaskBody) async throws {
         let (args, kwargs) = try arguments.values()

@@ -17,6 +17,7 @@ protocol PythonHost: Sendable {
     func logError(_ line: String) async -> Bool
     func copyResult(of task: String, from id: String, to other: String) async throws
     func finalState(of id: String, task: String) async throws -> TaskState?
+    func finishLostTask(_ message: PythonMessage, began: Double) async throws -> TaskState?
     func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments
 }
 

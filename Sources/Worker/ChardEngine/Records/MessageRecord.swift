@@ -15,6 +15,8 @@ struct MessageRecord: Sendable, Hashable {
         var hasUniqueID = false
         /// Whether its sender has made it different from all other messages.
         var hasTag = false
+        /// Whether its receipt is written before its task starts, so that the task starts at most once.
+        var hasEarlyReceipt = false
         var maxStarts = 1
     }
 
@@ -37,6 +39,8 @@ struct MessageRecord: Sendable, Hashable {
     enum Reason: Sendable, Hashable {
         /// Another copy of the message has its token.
         case copy
+        /// An earlier delivery has started, and was acknowledged early.
+        case started
         case ended(StartCount.Outcome)
     }
 
@@ -52,6 +56,10 @@ struct MessageRecord: Sendable, Hashable {
             guard hasClaim else { return .skip(.copy) }
         }
         guard arrival.isRepeat else { return .run(isIDReused: false) }
+        if arrival.hasEarlyReceipt {
+            guard let hasReceipt else { return .read(.receipt) }
+            if hasReceipt { return .skip(.started) }
+        }
 
         guard let starts else { return .read(.starts) }
         // An outcome is stored under the task's ID, so it may be that of another message.

@@ -98,9 +98,12 @@ struct RecordReader: EngineComponent {
     /// Waits while the receipt is recent, because it may belong to an identical message, whose worker is about to
     /// remove it.
     private mutating func takeReceipt() async -> Bool {
+        let leavesMark = resources.records.writesReceipt(atStartOf: run)
         let reply = await askStore { [run, clock, isOrphan] results in
+            // The mark comes first, so that a worker which is about to start an earlier delivery sees it, or is seen.
+            if leavesMark { try await results.addReceipt(Receipt.redeliveryMark(run.identity.receipt)) }
             // The receipt's age is also measured here, because the other worker's clock may be ahead.
-            try await clock.pollRecord(atMost: isOrphan ? .zero : Receipt.confirmationTime) { isOverdue in
+            return try await clock.pollRecord(atMost: isOrphan ? .zero : Receipt.confirmationTime) { isOverdue in
                 let age = isOverdue ? .zero : Receipt.confirmationTime
                 let receipt = try await results.takeReceipt(of: run.identity, olderThan: age)
                 return receipt == .recent ? nil : receipt == .taken

@@ -53,7 +53,7 @@ struct ResultStoreTests {
         try await kind.use { (_, store, id) async throws in
             let message = MessageIdentity(taskID: id, digest: .random(in: 0...UInt64.max))
             #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .missing)
-            try await store.addReceipt(of: message)
+            try await store.addReceipt(message.receipt)
             #expect(try await store.takeReceipt(of: message, olderThan: .seconds(600)) == .recent)
             #expect(try await store.hasReceipt(of: message))
             #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .taken)

@@ -108,12 +108,12 @@ final class DeadLetters: Sendable {
         return try await reader.perform { (queues) throws(BrokerError) -> [UInt8]? in
             let dead = DeadChannel(access: queues, queue: queue, deliveryLimit: limit, envelopes: nil)
             var (count, body) = (0, [UInt8]?.none)
-            while body == nil, count < DeadSnapshot.maxCount, let (tag, message, batch) = try dead.next() {
+            while body == nil, count < DeadSnapshot.maxCount, let (_, message, batch) = try dead.next() {
                 count += 1
                 if message.key == key, let delivery = batch.deliveries.first {
                     body = Array(batch.bytes[delivery.body])
                 }
-                _ = try dead.renewIfWorn(tag, message, batch)
+                try dead.renewIfWorn(batch)
             }
             return body
         }
@@ -145,7 +145,7 @@ final class DeadLetters: Sendable {
     /// As the management API tells. Without it a queue may have any: half of two is one.
     func deliveryLimit(of queue: String) -> Int? {
         guard broker.redis == nil else { return nil }
-        guard let found = broker.queue(queue), !broker.picture.isPartial else { return 2 }
+        guard let found = broker.queue(queue), !broker.picture.isPartial else { return DeliveryLimit.lowest }
         return found.deliveryLimit(brokerVersion: broker.picture.version.flatMap(RabbitMQVersion.init))
     }
 
