@@ -346,14 +346,15 @@ let luaFiles: [String: String] = [
     "ChardClient": """
     burst_join burst_leave checkpoint_fence checkpoint_read checkpoint_write chord_count_part chord_extend_claim
     chord_finish claim claim_end claim_list claim_read claim_swap claim_swapping end_mark_set
-    expiring_set_add expiry follower_add follower_remove holding_queue_assign holding_queue_close_line
+    expiring_set_add expiry failed_index failed_keep failed_remove follower_add follower_remove
+    holding_queue_assign holding_queue_close_line
     holding_queue_keys holding_queue_list_free holding_queue_record_message lease_claim lease_confirm lease_end
     lease_list_due lease_mark_queued lease_renew lease_restore lease_store_result lease_take lock_take original_keys
     original_take_due original_unwatch original_watch receipt_take result_echo result_replace result_states result_store
     run_adopt run_complete_notice run_list_abandoned run_renew run_start slot_renew slot_take start_count start_uncount
     step step_begin step_creation step_doubt step_finish step_leave step_list_unfinished step_renew step_resolve
     step_track throttle_charge throttle_list_pauses throttle_pause throttle_record_pause throttle_resume throttle_state
-    turn_list_busy turn_mark_busy turn_take
+    turn_list_busy turn_mark_busy turn_take value_swap
     """,
     "ChardEngine": "nonce_claim rate_ledger rate_refund rate_take",
     "ChardGateway": """

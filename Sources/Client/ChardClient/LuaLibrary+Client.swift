@@ -6,6 +6,7 @@ extension LuaLibrary {
         "checkpoint_fence": PackageResources.checkpoint_fence_lua,
         "claim": PackageResources.claim_lua,
         "claim_swapping": PackageResources.claim_swapping_lua,
+        "failed_index": PackageResources.failed_index_lua,
         "expiry": PackageResources.expiry_lua,
         "holding_queue_keys": PackageResources.holding_queue_keys_lua,
         "original_keys": PackageResources.original_keys_lua,

@@ -258,12 +258,13 @@ extension ConfigKeys {
         )
         public static let leaseDuration = ConfigKey(
             "lease_duration",
-            "How long a lease lasts without renewal before its task moves to another worker, 300ms to 1d. A worker "
-                + "renews its leases three times in this period. Default: 60s."
+            "How long a worker may be silent before its leased tasks move to another worker, and its early-"
+                + "acknowledged tasks fail as lost, 300ms to 1d. It renews its leases three times in this period. "
+                + "Default: 60s."
         )
         public static let leaseCheck = ConfigKey(
             "lease_check",
-            "How often a worker checks its queues for expired leases, 100ms to 1h. Default: 5s."
+            "How often a worker checks its queues for expired leases and lost tasks, 100ms to 1h. Default: 5s."
         )
         public static let checkpointExpires = ConfigKey(
             "checkpoint_expires",

@@ -29,7 +29,9 @@ struct ScalingNeed: Sendable, Hashable {
         // Each new replica would take its share of the tasks that wait for a server, and be as loaded as the others.
         let countsLoad = sample.serverWait?.hasOtherWork ?? true
         let load = countsLoad ? [Self.cpu(rules, sample), Self.memory(rules, sample), Self.active(rules, sample)] : []
-        let waiting = [Self.backlog(service, sample), Self.latency(service, sample), Self.parked(sample), Self.lost(sample)]
+        let waiting = [
+            Self.backlog(service, sample), Self.latency(service, sample), Self.parked(sample), Self.lost(sample),
+        ]
         let demands = (load + waiting).compactMap { $0 }.filter { $0.replicas > sample.replicas }
         demand = demands.max { $0.replicas < $1.replicas }
         fewest = Self.fewest(rules, sample)
@@ -85,7 +87,8 @@ struct ScalingNeed: Sendable, Hashable {
 
     private static func lost(_ sample: ServiceSample) -> Demand? {
         guard sample.lost > 0 else { return nil }
-        return Demand(rule: .queueLength, replicas: 1, reason: "\(text(sample.lost)) lost tasks need a worker to report them")
+        let reason = "\(text(sample.lost)) lost tasks need a worker to report them"
+        return Demand(rule: .queueLength, replicas: 1, reason: reason)
     }
 
     /// A message that waits while slots are free is on its way, and more of them would not help.
@@ -160,7 +163,8 @@ struct ScalingNeed: Sendable, Hashable {
         }
         // Idle processes need some time of processors, too.
         // Messages that are held, such as those put off by a rate limit, would go back and call for a replica again.
-        guard length + arriving + busy + sample.lost + (sample.held ?? 0) + (sample.parked ?? 0) > 0 || sample.serverWait != nil else {
+        let outsideQueues = sample.lost + (sample.held ?? 0) + (sample.parked ?? 0)
+        guard length + arriving + busy + outsideQueues > 0 || sample.serverWait != nil else {
             return .replicas(0)
         }
         let working = busy - (sample.serverWait?.running ?? 0)

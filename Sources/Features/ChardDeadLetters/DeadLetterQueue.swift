@@ -95,7 +95,7 @@ package struct DeadLetterQueue: Sendable {
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
         let processes = configuration.section(ProcessSettings.self).url.map { ProcessEngine(celery, $0) }
-        let check = RequeueCheck(history: nil, processes: processes)
+        let check = RequeueCheck(history: nil, processes: processes, celery: celery)
         let job = DeadJob(
             id: 0,
             order: order,

@@ -35,6 +35,8 @@ package struct DeadMessage: Sendable, Redactable {
     package var arguments: (args: [CeleryValue], kwargs: CeleryMap)?
     /// Why they can't be.
     package var argumentsProblem: String?
+    /// Whether a chain, a callback or a chord follows the task. False if the body cannot be decoded.
+    package private(set) var continuesWorkflow = false
     package var properties: BasicProperties?
     /// Flags and values as they came.
     var propertyBytes: [UInt8]
@@ -90,6 +92,7 @@ package struct DeadMessage: Sendable, Redactable {
             )
             (taskID, task, retries) = (message.id, message.task, message.retries)
             arguments = try message.body.values()
+            continuesWorkflow = message.body.continuesWorkflow
         } catch {
             let known = error as? MessageError
             taskID = known?.id ?? headers.text("id") ?? properties?.correlationID

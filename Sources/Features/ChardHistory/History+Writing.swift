@@ -31,15 +31,15 @@ extension History {
         let readings = events.compactMap { TaskEventReading($0, now: now) }
         let scaling = ScalingBatch(events, now: now)
         let lines = LineBatch(events, now: now, redact: redact)
-        let masks = MaskBatch(events, now: now)
-        guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty || !masks.isEmpty else { return Accepted() }
+        let reports = ReportBatch(events, now: now)
+        guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty || !reports.isEmpty else { return Accepted() }
         return try await write("adding \(Format.number(events.count, "event"))") { [self] db in
             try scaling.write(to: db)
             try lines.write(to: db, keys: keys)
             var batch = EventBatch(db, for: self, now: now, appVersion: appVersion)
             if !redactsArguments { batch.redactedKeys.removeAll(where: TaskSecrets.argumentKeys.contains) }
             let accepted = try batch.add(readings)
-            try masks.write(to: db)
+            try reports.write(to: db)
             return accepted
         } ?? Accepted()
     }

@@ -77,7 +77,8 @@ package struct MemoryRunRecords: RunRecordStore {
 
 extension MemoryResults.State {
     /// Does what `run_start.lua` does. Returns false if a message is contested.
-    package mutating func start(_ starts: [(record: RunRecord, isValid: Bool)], of holder: RunHolder, now: Int) -> Bool {
+    package mutating func start(_ starts: [(record: RunRecord, isValid: Bool)], of holder: RunHolder, now: Int) -> Bool
+    {
         let marks = starts.filter { !$0.isValid }.compactMap(\.record.receipt).map(Receipt.redeliveryMark)
         guard marks.allSatisfy({ receipts[$0] == nil }) else { return false }
         for (record, _) in starts {

@@ -61,14 +61,14 @@ struct LostTaskTests {
         try await site.hear(types.enumerated().map { Fixture.event($1, "a", at: start + Double($0 * 2), fields) })
         try await site.monitor.history.loseSight(of: "celery@one", before: .greatestFiniteMagnitude)
         let task = try #require(try await site.monitor.history.task("a"))
-        if case .refused(let reason) = await site.monitor.retryPlan(for: task, stored: nil) {
+        if case .refused(let reason) = await site.monitor.retryPlan(for: task, stored: .withArguments()) {
             #expect(refusal.map { reason.contains($0) } == true, "\(reason)")
         } else {
             #expect(refusal == nil)
         }
     }
 
-    private func plan(_ site: OfflineMonitor, stored: ResultMeta? = nil) async throws -> RetryPlan {
+    private func plan(_ site: OfflineMonitor, stored: ResultMeta = .withArguments()) async throws -> RetryPlan {
         await site.monitor.retryPlan(for: try #require(try await site.monitor.history.task("a")), stored: stored)
     }
 
@@ -117,7 +117,7 @@ struct LostTaskTests {
         ]
         try await history.add(comesFirst ? events : events.reversed(), now: Fixture.now)
         let task = try #require(try await history.task("a"))
-        let retry = try TaskRepetition(task, stored: nil, moments: try await history.moments("a"))
+        let retry = try TaskRepetition(task, stored: .withArguments(), moments: try await history.moments("a"))
         #expect(retry.name == "real" && retry.shadow == "shadow")
     }
 

@@ -66,18 +66,14 @@ import Testing
         #expect(try RetryQueue.known("mail").name(.named("reports")) == "mail")
     }
 
-    @Test func whatLostACharacterIsNotSentAgain() async throws {
+    @Test func argumentsComeNeitherFromEventsNorFromADamagedResult() async throws {
         let history = try Fixture.history()
-        for (id, args) in [("nul", "('a\0b',)"), ("whole", "('ab',)")] {
-            let fields: CeleryMap = ["name": "n", "args": .string(args), "kwargs": "{}"]
-            try await history.add([Fixture.event("received", id, fields)], now: Fixture.now)
-        }
-        let nul = try #require(try await history.task("nul"))
-        let whole = try #require(try await history.task("whole"))
-        #expect(throws: PageError.self) { try TaskRepetition(nul, stored: nil) }
-        #expect(try TaskRepetition(whole, stored: nil).args == ["ab"])
-        let extended = ResultMeta.Extended(name: "n", args: [["\u{FFFD}"]], kwargs: [:])
-        let meta = ResultMeta(taskID: "x", status: .failure, extended: extended)
-        #expect(throws: PageError.self) { try TaskRepetition(whole, stored: meta) }
+        let fields: CeleryMap = ["name": "n", "args": "('5678',)", "kwargs": "{}"]
+        try await history.add([Fixture.event("received", "a", fields)], now: Fixture.now)
+        let task = try #require(try await history.task("a"))
+        let error = #expect(throws: PageError.self) { try TaskRepetition(task, stored: nil) }
+        #expect(error?.text.contains("result_extended") == true)
+        #expect(try TaskRepetition(task, stored: .withArguments(["1234-5678"])).arguments?.args == ["1234-5678"])
+        #expect(throws: PageError.self) { try TaskRepetition(task, stored: .withArguments([["\u{FFFD}"]])) }
     }
 }

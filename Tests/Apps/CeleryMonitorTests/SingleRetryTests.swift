@@ -41,7 +41,7 @@ struct SingleRetryTests {
         var retries = TaskRetries(site.monitor, snapshot: picture)
         let task = try #require(try await site.monitor.history.task("a"))
         let earlier = try await site.monitor.history.repetitions(of: ["a"])["a"] ?? []
-        return await retries.plan(for: task, stored: nil, earlier: earlier)
+        return await retries.plan(for: task, stored: .withArguments(), earlier: earlier)
     }
 
     @Test(arguments: ["sent", "sent received", "sent received started", "sent received started retried"])

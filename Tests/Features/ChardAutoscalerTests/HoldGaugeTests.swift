@@ -36,6 +36,15 @@ struct HoldGaugeTests {
         #expect(sample.paused == 50_005 && need.demand == nil && need.fewest == .replicas(0))
     }
 
+    @Test func aLostTaskNeedsOneReplicaToReportIt() {
+        for replicas in [0, 1] {
+            var (sample, _) = need(replicas: replicas, paused: [], ["q": 0])
+            sample.lost = 3
+            let need = ScalingNeed(.init(name: "s", queues: ["q"], rules: ScalingRules()), sample)
+            #expect(replicas == 0 ? need.demand?.replicas == 1 : need.fewest == .replicas(1))
+        }
+    }
+
     @Test func parkedTasksNeedExactlyOne() {
         let depths = ["q": 0, "chard.waiting.q.0": 0, "chard.waiting.q.1": 50_000, "chard.waiting.q.b.0": 9]
         let (sample, some) = need(replicas: 3, paused: [], depths)

@@ -32,7 +32,7 @@ def test_200_histories_have_every_value_of_the_table(histories):
             assert {getattr(getattr(one, part), name) for one in histories} == set(choices)
     assert {task.batch.kind for one in histories for task in one.tasks.values()} == {*table.WORK, "last"}
     actions = {step.action for one in histories for step in one.steps}
-    assert actions >= {*table.OPERATIONS, "restart_all", "revoke_in_second_app", "purge_in_second_app"}
+    assert actions >= {*table.OPERATIONS, "restart_all", "kill_worker", "revoke_in_second_app", "purge_in_second_app"}
     assert all(hasattr(Fleet, action) for action in actions)
     accidents = {(one.accident.kind, one.accident.seconds) for one in histories if one.accident}
     assert accidents == {
@@ -176,7 +176,6 @@ def broken(history, control, chard, broker="redis", workers="a"):
     [
         ([run("0.0", 11)], None),
         ([], "lost"),
-        ([run("0.0", 1), run("0.0", 2)], "repeated"),
         ([run("0.0", 1, None)], "killed"),
         ([run("0.0", 1, error="SystemExit()")], "killed"),
         ([run("0.0", 1), event("finish", 100, stored=[])], "stranded"),
@@ -211,7 +210,32 @@ def test_a_task_that_celery_mishandles_is_not_compared(control):
 def test_only_late_acknowledgement_and_a_lost_lease_allow_a_repeat(broker, kind, seconds, acks_late, is_allowed):
     history = history_of(ONE, Accident(kind, seconds), acks_late=acks_late)
     once = [event("begin", 1, workers=["a"]), event("recovered", 1 + seconds), run("0.0", 0.5, 2)]
-    assert broken(history, once, [*once, run("0.0", 20)], broker) == (set() if is_allowed else {"repeated"})
+    rules_broken = broken(history, once, [*once, run("0.0", 20)], broker) - {"started_again"}
+    assert rules_broken == (set() if is_allowed else {"repeated"})
+
+
+def test_a_task_that_was_acknowledged_early_starts_once_even_if_celery_repeats_it():
+    twice = [run("0.0", 1), run("0.0", 2)]
+    assert broken(history_of(ONE), [run("0.0", 1)], twice) == {"repeated", "started_again"}
+    assert broken(history_of(ONE), twice, twice) == {"started_again"}
+    assert not broken(history_of(ONE, acks_late=True), twice, twice)
+
+
+KILLED = [run("0.0", 1, None), event("killed", 2, worker="a")]
+DEAD_LETTER = event("dead_letters", 70, ids=[task_id("0.0")])
+
+
+@pytest.mark.parametrize(
+    ("chard", "rule"),
+    [
+        ([*KILLED, DEAD_LETTER], None),
+        (KILLED, "vanished"),
+        ([*KILLED, DEAD_LETTER, event("finish", 100, stored=[])], "vanished"),
+        ([run("0.0", 1), DEAD_LETTER], "misreported"),
+    ],
+)
+def test_a_task_of_a_killed_worker_is_a_dead_letter_whose_caller_knows(chard, rule):
+    assert broken(history_of(ONE), KILLED, chard) == {rule} - {None}
 
 
 @pytest.mark.parametrize(("queued", "rule"), [([task_id("0.0")], None), ([], "lost")])

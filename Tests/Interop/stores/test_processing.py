@@ -165,8 +165,14 @@ def test_an_index_task_id_can_be_used_again(wrong_input, tenants):
     assert sorted(row["data"]["id"] for row in rows) == sorted(match["id"] for match in matches)
 
 
-def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants):
+def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants, redis):
     ask = stores()
+    failed = [ask.send("search", tenant_id=tenant, collection=["no name"]).id for tenant in tenants]
+
+    def kept():
+        return [bool(redis.keys(f"*{{chard-failed}}:{task_id}")) for task_id in failed]
+
+    eventually(lambda: all(kept()), what="the messages of the failed tasks")
     for tenant in tenants:
         ask("ingest", tenant_id=tenant, rows=rows_of(str(uuid.uuid4()), 10))
         ask("index", tenant_id=tenant, collection="one", documents=["x", "y"])
@@ -174,6 +180,7 @@ def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants):
     expected = {"tenant_id": tenants[0], "rows": 13, "collections": {"one": 2, "two": 1}}
     assert ask("delete_tenant", tenant_id=tenants[0]) == expected
     assert ask("delete_tenant", tenant_id=tenants[0]) == {"tenant_id": tenants[0], "rows": 0, "collections": {}}
+    assert kept()[:2] == [False, True]
     assert ask("query", tenant_id=tenants[0])["rows"] == []
     assert len(ask("query", tenant_id=tenants[1])["rows"]) == 13
 

@@ -19,7 +19,11 @@ struct MessageRecordTests {
     private static let succeeded = StartCount(number: 2, outcome: .succeeded)
 
     static let table = [
-        Row(testDescription: "a first delivery", arrival: Arrival(hasUniqueID: true), decision: .run(isIDReused: false)),
+        Row(
+            testDescription: "a first delivery",
+            arrival: Arrival(hasUniqueID: true),
+            decision: .run(isIDReused: false)
+        ),
         Row(
             testDescription: "the first copy",
             arrival: Arrival(needsClaim: true),

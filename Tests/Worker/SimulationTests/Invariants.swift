@@ -139,11 +139,15 @@ struct Invariants {
 
     /// The tasks that have stopped with their worker, and have neither ended since nor become dead letters.
     private func lostTasksWithoutDeadLetter(_ servers: MemoryServers) -> [Int] {
-        let dead = servers.broker { $0.ready.filter { $0.queue.hasSuffix(".dead") } }.map { Ledger.Attempt($0.message).id }
+        let dead = servers.broker { $0.ready.filter { $0.queue.hasSuffix(".dead") } }.map {
+            Ledger.Attempt($0.message).id
+        }
         let lastRuns = Dictionary(ledger.runs.map { ($0.call.number, $0) }) { $1 }.values
         return lastRuns.filter { run in
             let call = run.call
-            guard scenario.rules[call.kind].isAtMostOnce, !run.isComplete, run.attempt >= call.retries else { return false }
+            guard scenario.rules[call.kind].isAtMostOnce, !run.isComplete, run.attempt >= call.retries else {
+                return false
+            }
             return !ledger.revoked.contains(call.number) && !dead.contains(call.id)
         }.map(\.call.number).sorted()
     }

@@ -26,6 +26,7 @@ struct DeleteTenantTask: CeleryTask {
                 }
             }
             let rows = try await stores.rows(for: context.queue).deleteAll(of: tenantID)
+            try await context.celery.failedMessages?.removeAll(ofTenant: tenantID)
             return ["tenant_id": .int(tenantID), "rows": .int(rows), "collections": .map(deleted)]
         }
     }

@@ -29,7 +29,7 @@ struct EditDeadLetter: Action {
         }
         let edit = try DeadEdit(headers: headers, body: body, of: message)
         let order = DeadOrder(queue: queue, selection: .one(key), deed: .requeue(edit), who: identity.name)
-        let check = RequeueCheck(history: monitor.history, processes: monitor.processes)
+        let check = RequeueCheck(history: monitor.history, processes: monitor.processes, celery: monitor.celery)
         return try await monitor.deadLetters.start(order, check: check).outcome()
     }
 }

@@ -28,7 +28,7 @@ struct RequeueDeadLetters: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let order = DeadOrder(queue: queue, selection: selection, deed: .requeue(nil), rate: rate, who: identity.name)
-        let check = RequeueCheck(history: monitor.history, processes: monitor.processes)
+        let check = RequeueCheck(history: monitor.history, processes: monitor.processes, celery: monitor.celery)
         return try await monitor.deadLetters.start(order, check: check).outcome()
     }
 }

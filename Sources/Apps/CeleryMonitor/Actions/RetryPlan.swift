@@ -18,6 +18,10 @@ enum RetryPlan: Sendable {
     static let underWay = "A retry of it is already under way."
     static let repeated = "Already retried. Select a task to retry it again."
     static let unreported = "The monitor can only retry tasks for which it has received events."
+    static let succeededSince = "It has succeeded since it failed."
+    static let notReportedYet =
+        "Its message is not available yet. If its worker has died, another Chard worker of its queue reports it as "
+        + "failed soon after worker.lease_duration. Retry it then."
     static let requeued = "Its message was requeued, so it runs again without a retry."
     static let sentAgain = "It may have sent its next attempt or a replacement, which runs without a retry."
     static let revoked = "It was revoked, but its message may still be in the broker. \(forgotten)"

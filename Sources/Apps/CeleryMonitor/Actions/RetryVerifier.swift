@@ -123,7 +123,7 @@ extension Monitor {
         return catalog.description(of: name) != nil || !catalog.workers(of: name).isEmpty
     }
 
-    fileprivate func ranOnChard(_ task: TaskRecord) -> Bool {
+    func ranOnChard(_ task: TaskRecord) -> Bool {
         task.worker.flatMap(fleet.worker)?.isChard ?? false
     }
 }

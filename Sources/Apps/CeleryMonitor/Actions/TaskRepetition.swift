@@ -5,7 +5,7 @@ import ChardMonitorModel
 import ChardStores
 import OrderedCollections
 
-/// What is sent when a task is sent once more: the same name and arguments, to its queue, under a new id.
+/// What a retry sends under a new ID: the task's own message, or else the name and arguments in its stored result.
 struct TaskRepetition: Sendable {
     /// Of the task that is sent again.
     let id: String
@@ -18,18 +18,23 @@ struct TaskRepetition: Sendable {
     /// A retry continues a task that did not succeed, and so skips the writes that it has made.
     let hasSucceeded: Bool
     var queue: String?
-    var args: [CeleryValue]
-    var kwargs: CeleryMap
-    /// Events have only the sender's display text of the arguments, which may differ from the real ones.
-    var isFromEvent = false
-    /// Where the arguments were found, in words.
-    var origin: String { isFromEvent ? "its event" : "the stored result" }
+    /// Nil if the task is made from its stored result.
+    let original: OriginalMessage?
+    /// Nil if only the app can read the original's body.
+    let arguments: (args: [CeleryValue], kwargs: CeleryMap)?
+    /// The task's mark when the retry was planned.
+    var mark: ResendMarks.Mark?
 
-    /// Arguments come from the stored result where it has them (`result_extended`), else from the event's text.
+    /// The arguments never come from events, which have only a text for display.
     ///
     /// - Throws: `PageError.badRequest` with why it can't be sent again.
-    init(_ task: TaskRecord, stored: ResultMeta?, moments: [TaskMoment] = []) throws(PageError) {
-        let real = task.realName(moments, stored: stored)
+    init(
+        _ task: TaskRecord,
+        stored: ResultMeta?,
+        original: OriginalMessage? = nil,
+        moments: [TaskMoment] = []
+    ) throws(PageError) {
+        let real = original?.name ?? task.realName(moments, stored: stored)
         guard let name = real ?? task.name else {
             throw .badRequest("Cannot retry the task: no event contains its name.")
         }
@@ -37,33 +42,22 @@ struct TaskRepetition: Sendable {
         hasSucceeded = task.state == "SUCCESS" || stored?.status == .success
         (self.name, isNameCertain, shadow) = (name, real != nil, task.name == name ? nil : task.name)
         options = moments.last { $0.type == MessageOptions.eventType }?.text.map(MessageOptions.init(json:))
-        if let extended = stored?.extended, case .array(let args) = extended.args,
-            case .map(let kwargs) = extended.kwargs
-        {
-            (self.args, self.kwargs) = (args, kwargs)
-            try expectWhole()
+        self.original = original
+        if let original {
+            arguments = original.arguments
             return
         }
-        guard let args = task.args, let kwargs = task.kwargs else {
-            throw Self.refusal("its arguments are not in any event or in the stored result")
+
+        guard let extended = stored?.extended, case .array(let args) = extended.args,
+            case .map(let kwargs) = extended.kwargs
+        else { throw Self.refusal("neither its message nor its arguments are stored") }
+        // The parser puts U+FFFD where a text had half an emoji.
+        if extended.args.holds("\u{FFFD}") || extended.kwargs.holds("\u{FFFD}") {
+            throw .badRequest(
+                "Cannot retry the task: an argument contains U+FFFD, which may have replaced a lost character."
+            )
         }
-        guard !moments.contains(where: { $0.type == MaskedArguments.eventType }) else {
-            throw Self.refusal("its sender masked the arguments with argsrepr or kwargsrepr")
-        }
-        for text in [args, kwargs] where text.contains(Redaction.mark) {
-            throw Self.refusal("some of its arguments are redacted (monitor.redact)")
-        }
-        do throws(PythonReprReader.Refusal) {
-            self.args = try PythonReprReader.arguments(args)
-            self.kwargs = try PythonReprReader.keywords(kwargs)
-        } catch {
-            throw Self.refusal("its arguments cannot be read from its event, because \(error.reason)")
-        }
-        if let text = ArgumentMask.first(in: .array(self.args + [.map(self.kwargs)])) {
-            throw Self.refusal("the argument \"\(Format.short(text, 40))\" looks like a placeholder for a hidden value")
-        }
-        isFromEvent = true
-        try expectWhole()
+        arguments = (args, kwargs)
     }
 
     /// The refusal for a name that no worker has registered.
@@ -73,17 +67,10 @@ struct TaskRepetition: Sendable {
 
     private static func refusal(_ reason: String) -> PageError {
         .badRequest(
-            "Cannot retry the task: \(reason). Send it again from your application. To retry such tasks here in "
-                + "future, turn on result_extended (result_backend.extended) on the workers, and for lost tasks also "
-                + "task_track_started."
-        )
-    }
-
-    /// U+FFFD stands where a text had a zero character or half an emoji, which history and parser can't keep.
-    private func expectWhole() throws(PageError) {
-        guard CeleryValue.array(args).holds("\u{FFFD}") || CeleryValue.map(kwargs).holds("\u{FFFD}") else { return }
-        throw .badRequest(
-            "Cannot retry the task: an argument contains U+FFFD, which may have replaced a lost character."
+            "Cannot retry the task: \(reason). Requeue its dead letter if it has one, or send it again from your "
+                + "application. A Chard worker keeps a task's message while its failure is stored in Redis. To retry "
+                + "other tasks, turn on result_extended (result_backend.extended) on the workers, and for lost tasks "
+                + "also task_track_started."
         )
     }
 
@@ -105,10 +92,28 @@ struct TaskRepetition: Sendable {
             throw PageError.badRequest(RetryPlan.underWay)
         }
         defer { monitor.changes.announce(.tasks) }
+        let ownMark = ResendMarks.Mark(.retry, at: claim.time)
+        func withdraw() async {
+            guard unconfirmed == nil else { return }
+            try? await monitor.history.amend(claim, of: id, newID: nil)
+            _ = try? await monitor.celery.resendMarks?.swap(id, from: ownMark, to: mark)
+        }
+        do {
+            try await setMark(ownMark, monitor)
+        } catch {
+            await withdraw()
+            throw error
+        }
+
+        let (args, kwargs) = arguments ?? ([], [:])
         let sent: String
         do {
             // A unique task gets the ID of its duplicate.
-            sent = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
+            if let original, let queue {
+                sent = try await original.send(as: newID, to: queue, adding: options.headers, with: monitor.celery)
+            } else {
+                sent = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
+            }
         } catch {
             let redaction = monitor.redaction.hidingSecrets(args: .array(args), kwargs: .map(kwargs), of: name)
             guard Self.provesUnsent(error) else {
@@ -117,18 +122,30 @@ struct TaskRepetition: Sendable {
                         + "Retry again later. That sends it only if the broker has not received it."
                 )
             }
-            if unconfirmed == nil { try? await monitor.history.amend(claim, of: id, newID: nil) }
+            await withdraw()
             let text = redaction.text("Cannot retry the task: \(error)")
             throw error is AppRefusal ? PageError.badRequest(text) : PageError.unavailable(text)
         }
         try? await monitor.history.amend(claim, of: id, newID: sent == id ? nil : sent)
         guard sent != id else {
+            await withdraw()
             throw PageError.badRequest(
                 "Cannot retry the task: it is unique, and still holds its claim. Run \(monitor.commands.chard) flow "
                     + "release with its ID."
             )
         }
         return sent
+    }
+
+    /// Keeps `chard dead requeue` from sending the task too.
+    private func setMark(_ own: ResendMarks.Mark, _ monitor: Monitor) async throws(PageError) {
+        let isSet: Bool?
+        do {
+            isSet = try await monitor.celery.resendMarks?.swap(id, from: mark, to: own)
+        } catch {
+            throw .unavailable("Cannot retry the task: \(error)")
+        }
+        if isSet == false { throw .badRequest(RetryPlan.underWay) }
     }
 
     private func sendOptions(_ monitor: Monitor, id newID: String, isRepeat: Bool) async throws -> SendOptions {

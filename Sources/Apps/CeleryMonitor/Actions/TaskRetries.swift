@@ -91,19 +91,31 @@ struct TaskRetries: Sendable {
         case nil: break
         }
 
-        let (retryStage, unseenRetries) = await stages.stage(ofRetry: earlier.last, of: task)
-        if let reason = refusal(afterRetry: earlier.last, in: retryStage) { return .refused(reason) }
+        let sources: RetrySources
+        do {
+            sources = try await RetrySources(of: task, monitor)
+        } catch {
+            return .refused("Cannot read its message: \(ActionRunner.text(error))")
+        }
+        let last = sources.lastRepetition(of: task, among: earlier)
+        let (retryStage, unseenRetries) = await stages.stage(ofRetry: last, of: task)
+        if let reason = refusal(afterRetry: last, in: retryStage) { return .refused(reason) }
+        let hasSucceeded = task.state == "SUCCESS" || stored?.status == .success
+        if hasSucceeded, sources.original != nil || last?.newID == task.id { return .refused(RetryPlan.succeededSince) }
 
-        // The event has only a text for display, which may differ from the stored arguments.
-        if let failure, monitor.celery.configuration.resultBackend.extended {
+        if let failure, sources.original == nil, monitor.celery.configuration.resultBackend.extended {
             return .refused("Its arguments are in its stored result, which cannot be read: \(failure)")
         }
-        let repetition: TaskRepetition
+        var repetition: TaskRepetition
         do {
-            repetition = try TaskRepetition(task, stored: stored, moments: moments)
+            repetition = try TaskRepetition(task, stored: stored, original: sources.original, moments: moments)
         } catch {
-            return .refused(ActionRunner.text(error))
+            guard !stage.isOver else { return .refused(ActionRunner.text(error)) }
+            if let reason = refusal(ofLost: task, name: task.name ?? "", stored: stored) { return .refused(reason) }
+            let willBeReported = monitor.ranOnChard(task) && monitor.celery.configuration.store.url != nil
+            return .refused(willBeReported ? RetryPlan.notReportedYet : ActionRunner.text(error))
         }
+        repetition.mark = sources.mark
         if monitor.isUnregistered(repetition, of: task) { return .refused(repetition.unknownName) }
 
         let unseen = (stage == .removed ? [task.id] : []) + unseenRetries

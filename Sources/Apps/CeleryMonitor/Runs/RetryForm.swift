@@ -13,8 +13,8 @@ struct RetryForm: Sendable {
         var queueGuess = ""
         var queueChoices: [String] = []
         var previewValues: KeyValues?
-        var previewOrigin: String
-        var isFromEvent: Bool
+        /// Whether the task's own message is sent. Otherwise the task is made from its stored result.
+        var isOriginal: Bool
         /// The warning that the task may have run, which the operator must confirm.
         var lostWarning: String?
         /// The task's worker, if it is offline and so cannot say whether it still runs the task.
@@ -40,14 +40,10 @@ struct RetryForm: Sendable {
             var copy = Copy(
                 previewName: repetition.name,
                 previewQueue: queue.known,
-                previewValues: KeyValues(
-                    args: repetition.args,
-                    kwargs: repetition.kwargs,
-                    of: repetition.name,
-                    monitor.redaction
-                ),
-                previewOrigin: repetition.origin,
-                isFromEvent: repetition.isFromEvent,
+                previewValues: repetition.arguments.flatMap {
+                    KeyValues(args: $0.args, kwargs: $0.kwargs, of: repetition.name, monitor.redaction)
+                },
+                isOriginal: repetition.original != nil,
                 lostWarning: warning?.text
             )
 

@@ -19,6 +19,7 @@ extension RedisResults {
     /// Drops what is stored under an id (`celery/backends/base.py`, forget).
     package func forget(_ id: String) async throws {
         _ = try await client.send(RedisCommand("DEL", key: commands.key(of: id)))
+        try await FailedMessages(self).remove(id)
     }
 }
 

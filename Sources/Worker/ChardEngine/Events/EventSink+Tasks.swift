@@ -62,7 +62,7 @@ extension EventSink {
 
     func failed(_ run: TaskRun, _ exception: ExceptionRecord, traceback: String) {
         end(run, .failed(exception: exception.pythonRepr, traceback: traceback))
-        reportForRetry(run.message, run: run)
+        reportOptions(of: run.message, run: run)
     }
 
     /// - Parameter exception: Why it is tried again; nil where the task did not say.
@@ -145,7 +145,7 @@ extension EventSink {
         case .retry: end(run, .retried(exception: record.text, traceback: record.traceback))
         case .failed, .rejected:
             end(run, .failed(exception: record.text, traceback: record.traceback))
-            reportForRetry(run.message, run: run)
+            reportOptions(of: run.message, run: run)
         default: ended(run, report.outcome)
         }
         if let reason = record.deadLetter, reason != .workerLost { rejected(run, requeue: false) }
@@ -169,7 +169,7 @@ extension EventSink {
         add(sender.id, event, about: refusal.message.map { TaskEvent.Description($0, from: queue) }) {
             refusal.message?.writeRealName(into: &$0)
         }
-        if let message = refusal.message { reportForRetry(message) }
+        if let message = refusal.message { reportOptions(of: message, run: nil) }
     }
 }
 

@@ -76,7 +76,8 @@ extension TaskLeases {
         for lane in pool.consumed where lane.hasLeases {
             let queue = lane.queue.name
             do {
-                for entry in try await pause.search({ try await leases.due(queue) }) { try await move(entry, queue, leases) }
+                let entries = try await pause.search { try await leases.due(queue) }
+                for entry in entries { try await move(entry, queue, leases) }
             } catch {
                 pause.begin()
                 failure = error

@@ -15,11 +15,14 @@ struct DeadLetterWithdrawal: EngineComponent {
             guard !digests.isEmpty else { continue }
             let queue = lane.queue.deadLetterQueue
             guard let length = try await reader.status(of: queue)?.messages else { continue }
-            let count = try await reader.perform { [timeout = configuration.broker.publishTimeout] (queues) throws(BrokerError) in
+            let count = try await reader.perform {
+                [timeout = configuration.broker.publishTimeout] (queues) throws(BrokerError) in
                 try Self.remove(digests, amongFirst: length, of: queue, in: queues, timeout: timeout)
             }
             guard count > 0 else { continue }
-            logger.warning("removed \(count.counted("dead letter")) from \(queue), whose tasks have ended here after all")
+            logger.warning(
+                "removed \(count.counted("dead letter")) from \(queue), whose tasks have ended here after all"
+            )
         }
     }
 

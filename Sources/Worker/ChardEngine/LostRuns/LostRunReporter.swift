@@ -80,7 +80,12 @@ struct LostRunReporter: EngineComponent {
         return false
     }
 
-    private func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, of name: RunName, run: TaskRun?) async -> Bool {
+    private func refuse(
+        _ delivery: Delivery,
+        _ refusal: Admission.Refusal,
+        of name: RunName,
+        run: TaskRun?
+    ) async -> Bool {
         var refusal = refusal
         refusal.lostRun = name
         await refusals.refuse(delivery, refusal, run: run)

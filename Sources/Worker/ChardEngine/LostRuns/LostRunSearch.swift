@@ -24,7 +24,8 @@ package final class LostRunSearch: EngineComponent {
         // This worker may have started just after an outage.
         let pause = OutagePause(lease: lease, clock: clock, isPaused: true)
         await BackgroundLoop.run([
-            BackgroundLoop("renewing the records of running tasks", every: lease / 3, for: celery, sharesWakeUps: true) {
+            BackgroundLoop("renewing the records of running tasks", every: lease / 3, for: celery, sharesWakeUps: true)
+            {
                 [self] _ in
                 try await renew()
                 return nil

@@ -59,7 +59,6 @@ package final class RunRecords: WorkerComponent {
     /// Makes the record of a run that is about to start, or returns nil if the run gets none.
     func begin(_ run: TaskRun) -> RunRecord? {
         guard applies(to: run) else { return nil }
-        let delivery = run.delivery
         let began = Int(clock.wallTime / 1000)
         let name = state.withLock { state in
             state.lastSerial += 1
@@ -71,14 +70,11 @@ package final class RunRecords: WorkerComponent {
         run.state.withLock { $0.rare.recordName = name }
         guard !isInBroker else { return RunRecord(name: name) }
 
-        let message = StoredMessage.encode(
-            exchange: delivery.exchange,
-            routingKey: delivery.routingKey,
-            properties: delivery.batch.bytes[delivery.frame.properties],
-            body: delivery.batch.bytes[delivery.frame.body],
-            keys: configuration.encryption.keys
+        return RunRecord(
+            name: name,
+            message: run.delivery.stored(encryptedWith: configuration.encryption.keys),
+            receipt: writesReceipt(atStartOf: run) ? run.identity.receipt : nil
         )
-        return RunRecord(name: name, message: message, receipt: writesReceipt(atStartOf: run) ? run.identity.receipt : nil)
     }
 
     /// Makes another worker's record live, before it is adopted. Returns false if it is live already.
@@ -105,7 +101,9 @@ package final class RunRecords: WorkerComponent {
         let renewal = try await store.renew(holder)
         let (ended, withdrawn) = state.withLock { state in
             let deadLetters = renewal.notices.filter(\.value).keys.sorted()
-            return (renewal.records.filter { !state.live.contains($0) }, deadLetters.filter { !state.live.contains($0) })
+            return (
+                renewal.records.filter { !state.live.contains($0) }, deadLetters.filter { !state.live.contains($0) }
+            )
         }
         try await store.delete(records: ended, notices: [], of: holder)
         if !withdrawn.isEmpty {

@@ -17,7 +17,7 @@ package final class Acknowledgements {
     package var confirmedReceipts: [UInt64] = []
     /// The tasks that start when their records are written. See `takeUnrecorded`.
     package internal(set) var unrecorded: [Outbox.Item] = []
-    /// The names of the records whose runs have stored their outcome. The caller deletes those that are not in the broker.
+    /// The names of the records whose runs have ended. The caller deletes those that are not in the broker.
     package var endedRecords: [String] = []
     private let records: RunRecords
     private let lanes: LaneTable

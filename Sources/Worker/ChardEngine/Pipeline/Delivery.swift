@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardCrypto
 import ChardIO
 import Synchronization
 
@@ -66,6 +67,17 @@ package final class Delivery: Sendable {
         var again = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
         again.rank = .first
         return again
+    }
+
+    /// The message as a `StoredMessage`.
+    func stored(encryptedWith keys: KeyRing?) -> [UInt8] {
+        StoredMessage.encode(
+            exchange: exchange,
+            routingKey: routingKey,
+            properties: batch.bytes[frame.properties],
+            body: batch.bytes[frame.body],
+            keys: keys
+        )
     }
 
     /// Whether the message is ours: an acknowledgement would still reach the broker, or its lease holds.

@@ -35,6 +35,7 @@ final class OutcomeReporter: Sendable {
     func stored(_ run: TaskRun, _ report: RunReport) {
         services.releaseCheckpoint(of: run, after: report.outcome)
         services.rememberOwner(of: run, after: report.outcome)
+        runs.failedMessages.keep(run, after: report.outcome)
         if report.outcome.retryDelay == nil { events.ended(run, report) }
         observer?(run.message.id, report.outcome)
     }

@@ -13,6 +13,7 @@ struct RefusalHandler: EngineComponent {
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
         let isKept = delivery.lane.queue.deadLetter
         let python = PythonFailureHandler(resources)
+        keepForRetry(delivery, refusal, run: run)
         await report(refusal, of: delivery, isKept: isKept, python: python)
 
         // Each of the next steps fails if the message was requeued meanwhile.
@@ -46,6 +47,11 @@ struct RefusalHandler: EngineComponent {
             message: refusal.message,
             isFirst: false
         )
+    }
+
+    private func keepForRetry(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) {
+        guard refusal.sender != nil, !refusal.ignoresResult, let message = refusal.message else { return }
+        if let run { runs.failedMessages.keep(run) } else { runs.failedMessages.keep(delivery, message) }
     }
 
     /// Reports a rejection to the metrics, the log, the audit log and monitors.

@@ -15,8 +15,10 @@ package final class Runs: EngineComponent {
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
     let release: HoldReleaser
     let lines: WaitingLines
+    let failedMessages: FailedMessageKeeper
 
     init(_ resources: EngineResources, _ flow: FlowComponents) {
+        failedMessages = FailedMessageKeeper(resources: resources, keys: flow.keys)
         self.resources = resources
         release = HoldReleaser(resources, flow)
         lines = flow.lines
@@ -30,7 +32,9 @@ package final class Runs: EngineComponent {
         let (hasLentSlot, cleanup, isFinal, record) = run.state.withLock { state in
             state.isSettled = true
             state.handle = nil
-            return (exchange(&state.hasLentSlot, with: false), state.takeCleanup(), state.isFinal, state.takeRecordName())
+            return (
+                exchange(&state.hasLentSlot, with: false), state.takeCleanup(), state.isFinal, state.takeRecordName()
+            )
         }
         if let record { outbox.append(Outbox.Item(endingRecord: record, of: run.delivery)) }
         if hasLentSlot { pool.takeBackSlot(of: run.delivery.lane) }

@@ -42,7 +42,9 @@ extension TaskRun {
 }
 
 extension TaskRun.State {
-    mutating func takeRecordName() -> String? { isAcknowledged && rare.recordName != nil ? rare.recordName.take() : nil }
+    mutating func takeRecordName() -> String? {
+        isAcknowledged && rare.recordName != nil ? rare.recordName.take() : nil
+    }
 
     mutating func takeCleanup() -> Cleanup? {
         guard !cleanups.isEmpty else { return nil }

@@ -43,7 +43,8 @@ struct StoredPayloadTests {
         #expect(
             try await results.countStart(
                 TaskID.make(),
-                of: MessageIdentity(taskID: id, retries: 0)).outcome == .succeeded,
+                of: MessageIdentity(taskID: id, retries: 0)
+            ).outcome == .succeeded,
             "it must not run again"
         )
         _ = try await results.client.send(RedisCommand("SET", key: key, state, "EX", "60"))

@@ -77,6 +77,12 @@ class Client:
         with closing(self.bare()) as bare:
             return sum(bare.ready(queue) or 0 for queue in self.queues)
 
+    def dead_letters(self):
+        """Removes the dead letters, and returns the IDs of their tasks."""
+        with closing(self.bare()) as bare:
+            queues = [f"{name}.dead" for name in self.queues]
+            return [bare.take(name)[0].headers["id"] for name in queues for _ in range(bare.ready(name) or 0)]
+
     def flush(self, server):
         """Flushes the broker's database, or else that of the results. Returns the IDs of the tasks that were queued."""
         if server == "broker" and is_redis(self.broker):

@@ -25,6 +25,8 @@ QUIET = 22
 #: A duplicate has this many seconds to appear after the last task, and after the end of an accident.
 LINGER = 2
 LINGER_AFTER_ACCIDENT = 8
+#: Seconds from the start of a worker until it has reported the tasks of a killed one, with the default lease.
+REPORT = 75
 
 
 def main(seed, kind, chard, launcher, virtual_hosts):
@@ -72,7 +74,7 @@ class Fleet:
         self.start_workers(self.history.app.workers)
         self.observer.start()
         for number, step in enumerate(self.history.steps):
-            if isinstance(step.subject, Accident):
+            if isinstance(step.subject, Accident) or step.action == "kill_worker":
                 # From now on, the two workers keep and lose tasks in different ways.
                 self.observer.stop()
             self.note("step", step=number, action=step.action)
@@ -80,6 +82,7 @@ class Fleet:
             time.sleep(step.pause)
         self.wait_for_tasks()
         self.observer.stop()
+        self.collect_dead_letters()
         self.note("finish", stored=self.client.with_final_state(list(self.history.tasks)))
 
     # The ledger
@@ -185,6 +188,10 @@ class Fleet:
             self.expect(has_stopped, "stop", name)
         self.survey_workers()
 
+    def busiest_worker(self):
+        record = self.record()
+        return max(self.workers, key=lambda name: len(record.running(name, time.time())))
+
     def has_held_task(self, worker):
         return any(self.history.tasks[run.tag].is_held for run in self.record().running(worker, time.time()))
 
@@ -205,6 +212,16 @@ class Fleet:
     # The operator's steps
 
     def add_worker(self):
+        self.start_workers(1)
+
+    def kill_worker(self):
+        """The busiest worker dies with its children, and another takes its place."""
+        name = self.busiest_worker()
+        self.workers.remove(name)
+        self.note("leave", worker=name)
+        self.processes[name].close()
+        self.expect(lambda: not self.processes[name].running, "die", name)
+        self.note("killed", worker=name)
         self.start_workers(1)
 
     def scale_to_zero(self):
@@ -271,8 +288,7 @@ class Fleet:
         """Other tests share RabbitMQ, so its stall is one of all links to it. A cut hits the busiest worker."""
         hit = list(self.processes)
         if accident.kind in ("cut", "broken_link", "lost_reply"):
-            record = self.record()
-            hit = [max(self.workers, key=lambda name: len(record.running(name, time.time())))]
+            hit = [self.busiest_worker()]
         self.note("begin", workers=hit)
         if self.stalls_redis(accident):
             self.redis.freeze()
@@ -313,7 +329,9 @@ class Fleet:
         if accident and accident.seconds is None:
             # Celery's worker downloads a message from Redis, and uploads it again. Base64 adds a third.
             quiet += 3 * sum(task.batch.size for task in tasks) / table.SLOW_LINK["rate"]
-        while not self.is_complete(record := self.record()):
+        if self.kind == "chard" and self.redis and record.last("killed"):
+            earliest = max(earliest, record.last("ready").at + REPORT - quiet)
+        while not self.is_complete(record := self.collect_dead_letters()):
             # Repeated starts are no progress, or a task that repeats for ever would keep the history going.
             progress = (runs[0].end or runs[0].start for runs in record.runs.values())
             if time.time() > max([earliest, record.last("step").at, *progress]) + quiet:
@@ -321,9 +339,16 @@ class Fleet:
             time.sleep(0.5)
         time.sleep(LINGER)
 
+    def collect_dead_letters(self):
+        """Notes them, and returns the new record."""
+        if ids := self.client.dead_letters():
+            self.note("dead_letters", ids=ids)
+        return self.record()
+
     def is_complete(self, record):
         wanted = [task for task in self.history.tasks.values() if task.tag in record.runs or record.is_wanted(task)]
-        if not all(record.has_ended(task.tag) for task in wanted):
+        wanted = [task for task in wanted if not record.follows_dead_letter(task)]
+        if not all(record.has_ended(task.tag) or record.is_dead_letter(task) for task in wanted):
             return False
         stored = [task.tag for task in wanted if record.needs_result(task)]
         return len(self.client.with_final_state(stored)) == len(stored)

@@ -24,7 +24,7 @@ class Order:
     def misordered(self) -> Iterator[str]:
         record = self._record
         # An accident leaves tasks with workers that cannot start them.
-        end = min(record.accident[0], *(line.at for line in record.all("flushed")), math.inf)
+        end = min(record.accident[0], *(line.at for line in record.all("flushed") + record.all("killed")), math.inf)
         for worker in record.workers:
             runs = sorted((run for run in record.runs_on(worker) if run.tag in self._tasks), key=lambda run: run.start)
             for number, run in enumerate(runs):

@@ -95,6 +95,16 @@ class Record:
     def ran_once(self, tag):
         return self.has_succeeded(tag) and len(self.runs[tag]) == 1
 
+    def is_dead_letter(self, task: Task) -> bool:
+        return any(task.id in line.ids for line in self.all("dead_letters"))
+
+    def follows_dead_letter(self, task: Task) -> bool:
+        return any(self.is_dead_letter(self.history.tasks[tag]) for tag in task.after)
+
+    def was_killed(self, run: Run, slack: float) -> bool:
+        """Its worker was killed while it ran, or within `slack` seconds of its end."""
+        return any(one.worker == run.worker and (run.end or math.inf) > one.at - slack for one in self.all("killed"))
+
     def sent(self, task):
         """The earliest time at which its message can have been sent."""
         return min(map(self.start, task.after), default=self.steps[task.step])

@@ -45,10 +45,13 @@ class Comparison:
         if not self.control.all("stuck"):
             yield from (Finding("stuck", f"{line.worker} did not {line.what}") for line in self.chard.all("stuck"))
         for task in tasks:
-            if self.control.ran_once(task.tag):
+            if self.control.ran_once(task.tag) and not self.met_kill(task):
                 for rule in self.lost, self.repeated, self.killed, self.stranded, self.hidden, self.late:
                     if detail := rule(task):
                         yield Finding(rule.__name__, detail, task)
+            for rule in self.vanished, self.started_again, self.misreported:
+                if detail := rule(task):
+                    yield Finding(rule.__name__, detail, task)
         discarded = [task for task in tasks if task.tag not in self.control.runs and task.tag in self.chard.runs]
         for rule in self.revoked, self.expired, self.purged:
             yield from (Finding(rule.__name__, detail, task) for task, detail in rule(discarded))
@@ -60,7 +63,55 @@ class Comparison:
             if not any(rule(checks(self.control, self.broker))):
                 yield from (Finding(rule.__name__, detail) for detail in rule(checks(self.chard, self.broker)))
 
+    # Chard's own guarantees, whatever Celery did
+
+    @property
+    def has_redis(self) -> bool:
+        return self.broker == "redis" or self.history.app.results
+
+    def vanished(self, task: Task) -> str | None:
+        """A task that dies with its worker runs again, or is a dead letter whose caller knows."""
+        chard = self.chard
+        if chard.is_dead_letter(task):
+            is_unknown = chard.needs_result(task) and task.tag not in chard.last("finish").stored
+            return "is a dead letter without a final state" if is_unknown else None
+        if chard.has_ended(task.tag) or not any(chard.was_killed(run, 0) for run in chard.runs.get(task.tag, ())):
+            return None
+        if self.can_report and chard.is_wanted(task) and chard.discarded(task) == math.inf:
+            return "died with its worker, and was not reported"
+        return None
+
+    @property
+    def can_report(self) -> bool:
+        """A flush deletes the records of running tasks, and Celery's workers do not read them."""
+        return self.has_redis and not self.history.has("flush", "roll_back")
+
+    def started_again(self, task: Task) -> str | None:
+        """A task that was acknowledged early starts once. On RabbitMQ, that needs a worker that reaches Redis."""
+        chard = self.chard
+        first, *others = chard.runs.get(task.tag) or [None]
+        if not others or chard.workers[first.worker].acks_late or not self.can_report:
+            return None
+        accident = self.history.accident
+        if self.broker == "rabbitmq" and accident and accident.server != "broker":
+            return None
+        if any(len(chard.runs.get(tag, ())) > 1 for tag in task.after):
+            return None
+        return f"was acknowledged early, and started {1 + len(others)} times"
+
+    def misreported(self, task: Task) -> str | None:
+        if self.chard.is_dead_letter(task) and not self.chard.all("killed"):
+            return "is a dead letter, although no worker has died"
+        return None
+
     # Tasks that Celery ran once and to their end
+
+    def met_kill(self, task: Task) -> bool:
+        """Chance decides which tasks a killed worker has."""
+        chard = self.chard
+        if chard.is_dead_letter(task) or chard.follows_dead_letter(task):
+            return True
+        return any(chard.was_killed(run, SLACK) for tag in (task.tag, *task.after) for run in chard.runs.get(tag, ()))
 
     def lost(self, task):
         chard = self.chard

@@ -65,11 +65,13 @@ ACCIDENTS = {
     "slow_link": (*OUTAGES[2:], None, None, None, None),
     "flush": (0,),
 }
-#: Drawn last of all: what a history's cut and its deploy turn out to be. A "broken_link" is a cut that ends with a
+#: Drawn last of all: what a history's cut and its operations turn out to be. A "broken_link" is a cut that ends with a
 #: reset, so that the stalled bytes never arrive. "restart_all" starts the new workers while the old ones still stop.
 VARIANTS = {
     "cut": ("cut", "broken_link", "broken_link"),
     "deploy": ("restart_all", "deploy", "deploy", "restart_all"),
+    "add_worker": ("add_worker", "kill_worker"),
+    "hup": ("hup", "kill_worker"),
 }
 #: A large message takes longer than a lease on this link. The rate is in bytes per second.
 SLOW_LINK = {"rate": 40_000, "latency": 0.05}

@@ -82,7 +82,7 @@ struct SettlementPlanTests {
         #expect(plan(.succeeded([]), .atMostOnce) == "- | SUCCESS | none")
         #expect(plan(.rejected(TaskRejected(requeue: true)), .atMostOnce) == "- | FAILURE | none")
         #expect(plan(.retry(after: .zero, nil, traceback: ""), .atMostOnce) == "retry 0 | RETRY | none")
-        #expect(plan(.interrupted, .atMostOnce) == "- | FAILURE | none")
+        #expect(plan(.interrupted, .atMostOnce) == "dead worker-lost | FAILURE | none")
     }
 
     @Test func anIgnoredResultIsNotStored() {

@@ -4,8 +4,8 @@ import Foundation
 
 /// The structure of a Python repr or a JSON text, for display.
 ///
-/// `PythonReprReader` rejects anything ambiguous, because its result is sent as a task again. This reader accepts
-/// truncated text and values without a literal form, such as `datetime.date(2026, 1, 2)`.
+/// Unlike `PythonReprReader`, it accepts truncated text and values without a literal form, such as
+/// `datetime.date(2026, 1, 2)`.
 indirect enum LiteralText: Sendable {
     case string(String)
     /// A number, a constant or any other expression, as it was written.

@@ -17,7 +17,7 @@ struct DeadOptions: ParsableArguments {
     @Option(help: "Filter by task name or pattern, such as shop.emails.*.")
     var task: String?
 
-    @Option(help: "Filter by reason, such as unknown-task, max-deliveries or rejected.")
+    @Option(help: "Filter by reason, such as worker-lost, unknown-task, max-deliveries or rejected.")
     var reason: String?
 
     @Option(help: "Filter by exception type, such as KeyError.")

@@ -1,7 +1,8 @@
 import CeleryProtocol
-import ChardEngine
 import OrderedCollections
 import Testing
+
+@testable import ChardHistory
 
 struct PythonReprReaderTests {
     @Test func readsWhatSafereprWrites() throws {

@@ -1,4 +1,4 @@
-package import CeleryProtocol
+import CeleryProtocol
 import ChardIO
 import OrderedCollections
 
@@ -7,9 +7,9 @@ import OrderedCollections
 ///
 /// It never guesses: what was cut, what has no literal form, and what could be read in two ways is refused. `saferepr`
 /// escapes nothing but the single quote, so that a backslash may be one or the beginning of an escape.
-package struct PythonReprReader {
-    package struct Refusal: Error, Sendable, Hashable {
-        package var reason: String
+struct PythonReprReader {
+    struct Refusal: Error, Sendable, Hashable {
+        var reason: String
     }
 
     private let text: [Unicode.Scalar]
@@ -19,12 +19,12 @@ package struct PythonReprReader {
     private static let deepest = 20
 
     /// A tuple or list of positional arguments.
-    package static func arguments(_ text: String) throws(Refusal) -> [CeleryValue] {
+    static func arguments(_ text: String) throws(Refusal) -> [CeleryValue] {
         guard case .array(let values) = try whole(text) else { throw Refusal(reason: "they are not a tuple") }
         return values
     }
 
-    package static func keywords(_ text: String) throws(Refusal) -> CeleryMap {
+    static func keywords(_ text: String) throws(Refusal) -> CeleryMap {
         guard case .map(let map) = try whole(text) else { throw Refusal(reason: "they are not a dictionary") }
         return map
     }

@@ -4,10 +4,10 @@ import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
-/// Remembers what Chard's workers report beside Celery's events, as moments: masked arguments, options and silent ends.
+/// Remembers what Chard's workers report beside Celery's events, as moments: options and silent ends.
 extension History {
     /// The moments that a batch of events adds to its tasks.
-    struct MaskBatch {
+    struct ReportBatch {
         private struct Moment {
             var taskID: String
             var type: String
@@ -31,7 +31,6 @@ extension History {
         private static func text(_ type: String, _ event: CeleryMap) -> String? {
             switch type {
             case MessageOptions.eventType: MessageOptions(event).json
-            case MaskedArguments.eventType: "The sender set its own argsrepr or kwargsrepr."
             case SilentEnd.eventType: "It raised Ignore, or was replaced."
             default: nil
             }
