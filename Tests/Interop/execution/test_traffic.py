@@ -49,11 +49,15 @@ CONFIRMED_ACK = "Basic.Ack Channel.Flow"
 SEND = "Basic.Publish EVALSHA HGET*2 TTL HLEN HSET"
 #: Records and forgets the token of a message that came without one.
 NAME = "SET EVALSHA GET DEL"
+#: Keeps the message and the receipt of a task that is acknowledged early, in case its worker dies.
+RECORD = "EVALSHA ZSCORE TIME ZADD*2 HSET EXPIRE HDEL ZREM:receipts"
 FETCH_PARKED = "Queue.Declare*2 Basic.Qos Basic.Consume Basic.Cancel"
 
 # With Redis as the broker.
 #: One script acknowledges a message and fetches the next.
 SETTLE = "EVALSHA ZSCORE HDEL*2 ZREM EXISTS LRANGE TIME HSET*2 ZADD LTRIM"
+#: The same script keeps the message of a task that is acknowledged early. Its deletion may need a call of its own.
+KEEP = "HGET HSET ZADD HDEL EVALSHA ZSCORE ZREM*2"
 #: Finding the queue empty, and waiting for the next message.
 WAIT = "EVALSHA CLIENT EXISTS*3 LRANGE TIME ZADD ZRANGE*2 ZREM*2 ZSCORE*2"
 #: With room in its prefetch, the fetch of a message does most of that. The acknowledgement then goes alone.
@@ -69,16 +73,16 @@ DEFERRED = {*ECHO.split(), "ZREM:receipts", "Channel.Flow"}
 COSTS = {
     ("task", "swift", "rabbitmq"): [RESULT, RECEIPT, CONFIRMED_ACK],
     ("task", "swift", "redis"): [RESULT, RECEIPT, SETTLE],
-    ("task", "python", "rabbitmq"): [RESULT, ACK],
-    ("task", "python", "redis"): [RESULT, SETTLE],
+    ("task", "python", "rabbitmq"): [RESULT, RECORD, CONFIRMED_ACK],
+    ("task", "python", "redis"): [RESULT, KEEP, SETTLE],
     ("chain step", "swift", "rabbitmq"): [SEND, STATE, ECHO, RECEIPT, CONFIRMED_ACK],
     ("chain step", "swift", "redis"): [PUSH, STATE, ECHO, RECEIPT, SETTLE],
-    ("chain step", "python", "rabbitmq"): [SEND, RESULT, ECHO, ACK],
-    ("chain step", "python", "redis"): [PUSH, RESULT, ECHO, SETTLE, WAIT],
+    ("chain step", "python", "rabbitmq"): [SEND, RESULT, ECHO, RECORD, CONFIRMED_ACK],
+    ("chain step", "python", "redis"): [PUSH, RESULT, ECHO, KEEP, SETTLE, WAIT],
     ("chord part", "swift", "rabbitmq"): [SWIFT_CHORD, STATE, ECHO, RECEIPT, CONFIRMED_ACK],
     ("chord part", "swift", "redis"): [SWIFT_CHORD, STATE, ECHO, RECEIPT, SETTLE],
-    ("chord part", "python", "rabbitmq"): [PYTHON_CHORD, ACK],
-    ("chord part", "python", "redis"): [PYTHON_CHORD, SETTLE],
+    ("chord part", "python", "rabbitmq"): [PYTHON_CHORD, RECORD, CONFIRMED_ACK],
+    ("chord part", "python", "redis"): [PYTHON_CHORD, KEEP, SETTLE],
     ("parked task", "swift", "rabbitmq"): [NAME, SEND, FETCH_PARKED, RESULT, RECEIPT, *[CONFIRMED_ACK] * 2],
     ("parked task", "swift", "redis"): [SETTLE, WAIT_WITH_ROOM, PARK, UNPARK, RESULT, RECEIPT],
     # One message for the step's task, and one for its report.

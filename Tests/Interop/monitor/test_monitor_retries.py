@@ -34,11 +34,12 @@ def watch(proj):
     return Overview(proj)
 
 
-def retry(overview, task_id, status=200):
-    def has_failed():
-        return overview.get(f"/api/v1/tasks/{task_id}", None).json.get("state") in ("FAILURE", "REJECTED", "SUCCESS")
+def state(overview, task_id):
+    return next((one["state"] for one in overview.get("/api/v1/tasks").json["tasks"] if one["uuid"] == task_id), None)
 
-    eventually(has_failed, what="the task's end")
+
+def retry(overview, task_id, status=200):
+    eventually(lambda: state(overview, task_id) in ("FAILURE", "REJECTED", "SUCCESS"), what="the task's end")
     eventually(lambda: "celery" in overview.get("/api/v1/queues").text, what="the queue")
     return overview.post(f"/api/v1/tasks/{task_id}/retry", status=status, data={})
 
@@ -81,7 +82,7 @@ def test_the_button_and_the_command_run_a_task_once(proj):
     assert "under way" in retry(overview, requeued, 400).text
 
     proj.start("-c", "1", "-E")
-    eventually(lambda: overview.get(f"/api/v1/tasks/{requeued}").json["state"] == "SUCCESS", what="the success")
+    eventually(lambda: state(overview, requeued) == "SUCCESS", what="the success")
     eventually(lambda: "succeeded since" in retry(overview, requeued, 400).text, what="the refusal")
     assert proj.call("add", 1, 1) == 2
     assert sorted(proj.notes("ran")) == [["requeued"], ["retried"]]
