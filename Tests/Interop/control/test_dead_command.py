@@ -84,7 +84,8 @@ def test_sigkill_in_the_middle_loses_nothing(bare: Bare, new_queue: Callable[[],
     bare.declare(queue)
     bare.declare(f"{queue}.dead")
     sent = {dead_letter(bare, queue, number) for number in range(600)}
-    process = subprocess.Popen([CHARD, "dead", "requeue", "-Q", queue, "-f", "--rate", "200/s", "-b", broker_url],
+    process = subprocess.Popen([CHARD, "dead", "requeue", "-Q", queue, "-f", "--rate", "200/s", "-b", broker_url,
+                                "--result-backend", "none"],
                                env=clean_environment(), stdout=subprocess.DEVNULL)
     eventually(lambda: bare.ready(queue) > 50, 30, every=0.001, what="some in their queue")
     process.kill()

@@ -11,7 +11,7 @@ import uuid
 import psycopg
 import pytest
 from celery import chain, chord
-from celery.exceptions import TaskRevokedError
+from celery.exceptions import TaskRevokedError, WorkerLostError
 from conftest import CHARD, EXAMPLE_WORKER
 from support import catalogue
 from support.broker import Bare
@@ -262,8 +262,9 @@ def test_a_revoked_countdown_frees_its_claim(site, redis, producer):
 
 @pytest.mark.faults
 def test_a_duplicate_is_notified_when_an_at_most_once_task_dies_with_its_worker(site):
-    worker = site.configure(refresh={"unique": True, "delivery": "at_most_once"}).start()
-    original = site.send("refresh", 1, hold=True)
+    lease = {"worker": {"lease_duration": "3s", "lease_check": "200ms"}}
+    worker = site.configure(top=lease, refresh={"unique": True, "delivery": "at_most_once"}).start()
+    site.send("refresh", 1, hold=True)
     site.started(1)
     duplicate = site.send("refresh", 1, hold=True)
     dropped(worker, duplicate)
@@ -271,7 +272,7 @@ def test_a_duplicate_is_notified_when_an_at_most_once_task_dies_with_its_worker(
     site.sync()
     worker.kill()
     site.start()
-    with pytest.raises(TaskRevokedError, match=original.id):
+    with pytest.raises(WorkerLostError):
         duplicate.get(timeout=60)
     site.open()
     assert site.send("refresh", 1, hold=True).get(timeout=WAIT) == 1

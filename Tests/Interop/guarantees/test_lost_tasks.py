@@ -18,6 +18,18 @@ def convert(label):
     gate()
     return label
 
+@app.task(name="measure")
+def measure(data):
+    convert(len(data))
+
+@app.task(name="again", bind=True)
+def again(self):
+    try:
+        if not self.request.retries:
+            raise self.retry(countdown=0, queue="retries")
+    finally:
+        convert(self.request.retries)
+
 @app.task(name="tell")
 def tell(request, error, traceback):
     note("errback", request.id, type(error).__name__)
@@ -52,6 +64,33 @@ def test_the_tasks_of_a_killed_worker_fail_and_become_dead_letters(proj):
     assert done.returncode == 0, done.stderr
     eventually(lambda: proj.client.AsyncResult(linked.id).state == "SUCCESS", what="the requeued task")
     assert proj.notes("began").count(["linked"]) == 2 and dead_letters(proj) == 2
+
+
+def test_arguments_that_are_too_large_stay_out_of_the_result_backend(proj):
+    proj.write(SOURCE).configure(worker=LEASE)
+    victim = proj.start("-c", "2")
+    results = [proj.send("measure", "x" * 5_000_000, link_error=proj.s("tell")) for _ in range(2)]
+    proj.noted("began", 2)
+    victim.kill_all()
+    proj.start("-c", "1").wait_for_log("too large to keep")
+    assert [type(ended(result).result).__name__ for result in results] == ["WorkerLostError"] * 2
+    proj.noted("errback", 2)
+    _, body = proj.bare.take("celery.dead")
+    assert len(body) > 5_000_000 and dead_letters(proj) == 0
+
+
+def test_a_task_that_has_sent_its_retry_is_not_reported(proj):
+    proj.write(SOURCE).configure(worker=LEASE)
+    victim = proj.start("-c", "2", "-Q", "celery")
+    retried = proj.send("again")
+    proj.noted("began")
+    # Lost tasks are reported in the order of their starts.
+    lost = proj.send("convert", "lost")
+    proj.noted("began", 2)
+    victim.kill_all()
+    proj.start("-c", "1", "-Q", "celery")
+    assert ended(lost).failed()
+    assert dead_letters(proj) == 1 and retried.state == "PENDING"
 
 
 @pytest.mark.both_brokers

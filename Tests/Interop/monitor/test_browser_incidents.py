@@ -138,7 +138,8 @@ class TestClicks:
             hand.type("#all-matching [name=confirm]", "retry")
             hand.click("#all-matching button.primary")
             said = browser.wait_text(".notice", "retried")
-            assert re.search(r"\d\d tasks were retried\. 1 skipped: Already retried", said), said
+            # Other tests' failures may be only events, which cannot be retried.
+            assert re.search(r"\d\d tasks were retried\..* 1 skipped: Already retried", said), said
         with job(house, browser, 2) as hand:
             browser.wait_text(row, "ValueError")
             hand.click(f"{row} summary")

@@ -84,11 +84,11 @@ class TestTaskPages:
             assert browser.text("h1"), page
         browser.open(house.url + "/")
         assert "succeeded" in browser.text("figure.chart table"), "a chart's values as a table"
-        task_id = house.seen(house.send("add", 5, 6), "SUCCESS")
+        task_id = house.seen(house.send("fail", "again"), "FAILURE")
         browser.open(f"{house.url}/tasks/{task_id}")
         browser.click("#retry > summary")
         said = submit(browser, "#retry button", "was retried as")
-        assert house.result(said.rstrip(".").split()[-1]).get(timeout=20) == 11
+        assert house.result(said.rstrip(".").split()[-1]).get(timeout=20, propagate=False).args == ("again",)
 
     def test_the_keyboard_is_enough(self, house, browser):
         browser.open(house.url + "/tasks")
@@ -267,11 +267,11 @@ class TestTaskPages:
         browser.wait_for("document.querySelector('.live').dataset.state !== 'paused'")
 
         word = f"bulk{uuid.uuid4().hex[:8]}"
-        house.all_seen([house.send("echo", f"{word} {n}") for n in range(3)], "SUCCESS")
+        house.all_seen([house.send("fail", f"{word} {n}") for n in range(3)], "FAILURE")
         browser.open(f"{house.url}/tasks?q={word}")
         browser.click("[data-all]")
         browser.click("#retry-marked > summary")
-        browser.wait_text("#retry-marked", "3 × examples.echo")
+        browser.wait_text("#retry-marked", "3 × examples.fail")
         submit(browser, "#retry-marked button", "3 tasks were retried")
 
 

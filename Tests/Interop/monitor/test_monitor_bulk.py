@@ -12,10 +12,10 @@ pytestmark = pytest.mark.chard
 COUNT = 1100
 
 
-def fail(monitor, process, app, queue, count, text="not a number"):
+def fail(monitor, process, app, queue, count):
     """Returns the search for the failed tasks."""
     for number in range(count):
-        app.send_task("examples.add", (number, text), queue=queue, ignore_result=True)
+        app.send_task("examples.add", (number, "not a number"), queue=queue)
     query = f"state=failed&queue={queue}"
     monitor.eventually(f"/tasks.csv?{query}", lambda answer: len(answer.text.splitlines()) == count + 1, 60)
     process.stop()
@@ -57,13 +57,11 @@ def test_a_stop_also_ends_a_retry_within_one_request(new_monitor, services, prox
     assert f"Cancelled. {len(ids_in(bare, queue))} tasks were retried." in monitor.log()
 
 
-@pytest.mark.parametrize("text", ["not a number", "x" * 5000], ids=["whole", "truncated"])
-def test_stored_arguments_are_not_replaced_by_an_events(new_monitor, services, proxy, worker, queue, make_app, bare,
-                                                        text):
+def test_stored_arguments_are_not_replaced_by_an_events(new_monitor, services, proxy, worker, queue, make_app, bare):
     front = proxy(services.backend)
     monitor = new_monitor({"page_timeout": "1s"}, backend=front.url, queues={queue: catalogue.queue(["examples.*"])},
                           top={"result_backend": {"extended": True}})
-    query = fail(monitor, worker(queue, options=["-E"]), make_app(queue, task_send_sent_event=True), queue, 1, text)
+    query = fail(monitor, worker(queue, options=["-E"]), make_app(queue, task_send_sent_event=True), queue, 1)
     front.change(mode="refuse", reset=True)
     refusal = monitor.act("tasks-retry", "/tasks", 400, scope="all", confirm="retry", query=query)["error"]
-    assert "stored result, which cannot be read" in refusal and bare.ready(queue) == 0
+    assert "Cannot read its message" in refusal and bare.ready(queue) == 0

@@ -32,7 +32,7 @@ def test_tasks_are_sent_found_exported_and_retried(redis_proj, redis_broker):
     keys = redis_proj.folder / "keys"
     keys.write_bytes(subprocess.check_output(["openssl", "rand", "-base64", "32"]))
     keys.chmod(0o600)
-    proj.write(APP, task_routes={"charge": {"queue": "billing"}})
+    proj.write(APP, task_routes={"charge": {"queue": "billing"}}, result_extended=True)
     history = proj.folder / "monitor.sqlite"
     other = {"url": redis_broker.url.rsplit("/", 1)[0] + "/7"}
     settings = {"history": str(history), "page_timeout": "10s", "broker_interval": "300ms", "brokers": {"eu": other}}
@@ -95,7 +95,8 @@ def test_tasks_are_sent_found_exported_and_retried(redis_proj, redis_broker):
     assert [fact[0] for fact in proj.noted("charge", 4)] == [5, 5, 55, 55]
     retried = monitor.post(f"/api/v1/tasks/{second}/retry", {"queue": "billing"}).json
     assert retried["id"] in retried["message"] and proj.noted("charge", 5)[4][:2] == [5, "by position"]
-    assert "redacted" in monitor.post(f"/api/v1/tasks/{first}/retry", {}, 400).json["error"]
+    monitor.post(f"/api/v1/tasks/{first}/retry", {})
+    assert proj.noted("charge", 6)[5][:3] == [5, "=Zoë's memo", "hunter22"]
 
     page.open(f"{monitor.url}/flow")
     page.wait_text("#declared", "concurrency 2 per customer_id")

@@ -40,7 +40,7 @@ def listed(overview, state):
 
 @pytest.mark.parametrize("kind", ["chard", "celery"])
 def test_killed_tasks_are_a_problem_until_they_are_retried(proj, kind):
-    proj.write(SOURCE, task_ignore_result=True)
+    proj.write(SOURCE, result_extended=True, task_track_started=True)
     proj.environment["FLOWER_UNAUTHENTICATED_API"] = "true"
     overview = Overview(proj, {"task-lost": {"for": "100ms"}, "worker-lost": {"enabled": False}})
     command = [*CELERY, "worker"] if kind == "celery" else None

@@ -12,29 +12,21 @@ pytestmark = pytest.mark.chard
 
 
 def test_retry_shows_what_it_sends_and_sends_it(house, page):
-    task_id = house.send("echo", {"it's": ["a", 1, None, True, 2.5]})
-    house.seen(task_id, "SUCCESS")
+    task_id = house.seen(house.send("fail", "real\\text", argsrepr="('other',)"), "FAILURE")
     page.open(f"{house.url}/tasks/{task_id}")
     preview = page.text("#retry form")
-    assert f"examples.echo will be sent with a new ID to {QUEUE}" in preview and "it's" in preview
-    assert "Check these arguments" in preview
+    assert f"examples.fail will be sent with a new ID to {QUEUE}" in preview and "original message" in preview
+    assert "real" not in preview, "the sender has hidden it"
     new = page.submit("#retry button", "was retried as").rstrip(".").split()[-1]
-    assert new != task_id and house.result(new).get(timeout=20) == {"it's": ["a", 1, None, True, 2.5]}
+    assert new != task_id and house.result(new).get(timeout=20, propagate=False).args == ("real\\text",)
 
 
-@pytest.mark.parametrize("argument, reason", [("x" * 3000, "truncated"), ("a\\b", "backslash")])
-def test_retry_never_guesses(house, page, argument, reason):
-    task_id = house.seen(house.send("echo", argument), "SUCCESS")
-    page.open(f"{house.url}/tasks/{task_id}")
-    assert reason in page.wait_text(".note", "Cannot retry the task")
-    assert not page.all("#retry")
-
-
-def test_secrets_are_not_shown_nor_sent_again(house, page):
+def test_retry_never_takes_arguments_from_events(house, page):
     task_id = house.seen(house.send("echo", {"password": "hunter2"}), "SUCCESS")
     page.open(f"{house.url}/tasks/{task_id}")
     assert "hunter2" not in page.text("body")
-    assert "result_extended" in page.wait_text(".note", "redacted")
+    assert "result_extended" in page.wait_text(".note", "Cannot retry the task")
+    assert not page.all("#retry")
 
 
 def test_a_secret_is_removed_from_the_exception(house, page):
@@ -43,12 +35,6 @@ def test_a_secret_is_removed_from_the_exception(house, page):
     page.wait_text("main", "no ***")
     for path in (f"/tasks/{sent.id}", "/failures", "/"):
         assert "hunter3" not in house.monitor.get(path).text
-
-
-def test_masked_arguments_are_not_retried(house, page):
-    sent = house.app.send_task("examples.fail", ["real"], argsrepr="('other',)")
-    page.open(f"{house.url}/tasks/{house.seen(sent.id, 'FAILURE')}")
-    page.wait_text("main", "its sender masked the arguments")
 
 
 def test_stopping_tasks(house, page):
@@ -70,7 +56,7 @@ def test_stopping_tasks(house, page):
 
 def test_many_at_once(house, page):
     word = f"bulk{uuid.uuid4().hex[:8]}"
-    ids = [house.seen(house.send("echo", f"{word} {n}"), "SUCCESS") for n in range(3)]
+    ids = [house.seen(house.send("fail", f"{word} {n}"), "FAILURE") for n in range(3)]
     page.open(f"{house.url}/tasks?q={word}")
     for task_id in ids:
         page.click(f"[aria-label='Select {task_id}']")
@@ -79,12 +65,12 @@ def test_many_at_once(house, page):
     def states():
         return re.findall(r'data-label="State"><span class="state (\w+)"', house.monitor.get(f"/tasks?q={word}").text)
 
-    house.eventually(lambda: states() == ["succeeded"] * 6, "six tasks")
+    house.eventually(lambda: states() == ["failed"] * 6, "six tasks")
     page.open(f"{house.url}/tasks?q={word}")
     page.fill("#all-matching form[action$='tasks-retry'] input[name=confirm]", "retry")
     # Three of the six were sent again above, and are so only when somebody wants it.
     page.submit("#all-matching form[action$='tasks-retry'] button", "3 tasks were retried. 3 skipped")
-    house.eventually(lambda: states() == ["succeeded"] * 9, "nine tasks")
+    house.eventually(lambda: states() == ["failed"] * 9, "nine tasks")
     newest = house.monitor.get("/audit").text.partition("</table>")[0].split("<tr data-key")[1]
     told = re.findall(r"[0-9a-f]{8}-[0-9a-f-]{27}", newest.rpartition("</summary>")[2])
     assert len(told) == 3 and not set(ids) & set(told), "which they were"

@@ -59,6 +59,7 @@ def test_a_retry_has_the_original_body_and_continues_its_chain(proj):
     assert retry(overview, steps.parent.id).json["id"] != steps.parent.id
     assert proj.noted("charged") == [["{'1234-5678'}", 0, None, None, None, 7]]
     eventually(lambda: proj.client.AsyncResult(steps.id).successful(), what="the rest of the chain")
+    eventually(lambda: "retry has succeeded" in retry(overview, steps.parent.id, 400).text, what="the refusal")
 
     part = retry(overview, whole.parent[0].id).json["id"]
     assert ended(proj.client.AsyncResult(part)).result == 1

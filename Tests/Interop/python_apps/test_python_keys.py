@@ -55,7 +55,8 @@ def test_only_the_same_owner_and_value_share_a_result(proj, conf):
 
 
 def test_chard_call_knows_the_option_unique(proj):
-    proj.write(STATEMENT).start("-c", "1")
+    # Without acks_late, only a worker can tell whether the running original is alive.
+    proj.write(STATEMENT, task_acks_late=True).start("-c", "1")
     first = proj.run("call", "statement", "-a", "[5]").stdout.strip()
     assert proj.noted("statement") == [[first]]
     assert proj.run("call", "statement", "-k", json.dumps({"account": 5})).stdout.strip() == first

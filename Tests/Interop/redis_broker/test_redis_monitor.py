@@ -66,7 +66,7 @@ def test_queues_and_actions_with_a_chard_worker(redis_proj, redis_bare, watch):
     delayed = send("add", 2, 2, countdown=3600)
     eventually(lambda: redis_bare.delayed("celery") == 1, what="the delay")
     monitor = watch()
-    failed = send("add", 1, "a")
+    failed = proj.send("add", 1, "a")
     monitor.eventually(f"/api/task/info/{failed.id}", lambda answer: "FAILURE" in answer.text, 60)
     send("held")
     proj.noted("held")

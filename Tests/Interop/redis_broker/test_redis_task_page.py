@@ -86,13 +86,12 @@ def test_on_chards_worker(redis_proj, monitor, tmp_path):
 
 
 def test_on_celerys_worker(redis_proj, monitor):
-    proj = redis_proj.write(APP)
+    proj = redis_proj.write(APP, result_extended=True, task_track_started=True)
     proj.start("-c", "2", "-E", command=[sys.executable, "-m", "celery", "-A", "proj", "worker"])
     ignored = proj.send("late")
     shadowed = proj.send("order", 7, shadow="tulips")
     check_progress_and_result(proj, monitor)
-    shown(monitor, shadowed, "tulips failed", "may be a shadow name")
-    assert "shadow" in monitor.act("task-retry", status=400, id=shadowed.id)["error"]
+    shown(monitor, shadowed, "tulips failed", "order will be sent", "Arguments from the stored result")
 
     shown(monitor, ignored, "late unknown")
     assert "acks_late" in monitor.act("task-retry", status=400, id=ignored.id, lost="yes", stopped="yes")["error"]

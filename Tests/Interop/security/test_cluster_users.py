@@ -54,7 +54,7 @@ class Site:
         self.users = users
         for name, rules in users.items():
             self.server.client.execute_command("ACL", "SETUSER", name, *rules)
-        self.settings["result_backend"] = {"key_prefix": prefix} if prefix else {}
+        self.settings["result_backend"] = {"extended": True} | ({"key_prefix": prefix} if prefix else {})
         if "app" in users:
             del self.settings["state"]
 

@@ -170,7 +170,7 @@ def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants, redis):
     failed = [ask.send("search", tenant_id=tenant, collection=["no name"]).id for tenant in tenants]
 
     def kept():
-        return [bool(redis.keys(f"*{{chard-failed}}:{task_id}")) for task_id in failed]
+        return [bool(redis.keys(f"*chard-failed:{task_id}")) for task_id in failed]
 
     eventually(lambda: all(kept()), what="the messages of the failed tasks")
     for tenant in tenants:

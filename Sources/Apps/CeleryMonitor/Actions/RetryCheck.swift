@@ -60,21 +60,6 @@ struct RetryCheck: Sendable {
     }
 }
 
-/// The tasks that workers have registered, from their replies to `registered("acks_late")`.
-struct RegisteredNames: Sendable {
-    private(set) var names: Set<String> = []
-    /// The tasks that at least one worker acknowledges only after they have run.
-    private(set) var acksLate: Set<String> = []
-
-    init(_ replies: CeleryMap) {
-        let lines = replies.values.flatMap { Inspector.list($0) ?? [] }.compactMap(\.stringValue)
-        for line in lines.compactMap(RegisteredLine.init) {
-            names.insert(line.name)
-            if line.acksLate == true { acksLate.insert(line.name) }
-        }
-    }
-}
-
 extension Monitor {
     /// Asks the workers whether they have any of these tasks.
     ///
@@ -97,10 +82,11 @@ extension Monitor {
         return check
     }
 
-    /// Asks the workers for their registered tasks. The result is empty if they cannot be asked.
-    func registeredNames() async -> RegisteredNames {
-        let inspect = celery.inspect(timeout: Inspector.patience)
-        return RegisteredNames((try? await inspect.registered("acks_late", builtins: true)) ?? [:])
+    /// The tasks that at least one worker acknowledges late. The result is empty if the workers cannot be asked.
+    func lateAcknowledgedTasks() async -> Set<String> {
+        let replies = try? await celery.inspect(timeout: Inspector.patience).registered("acks_late", builtins: true)
+        let lines = (replies ?? [:]).values.flatMap { Inspector.list($0) ?? [] }.compactMap(\.stringValue)
+        return Set(lines.compactMap(RegisteredLine.init).filter { $0.acksLate == true }.map(\.name))
     }
 
     /// The workers that are online, or silent but still connected to the broker.

@@ -19,6 +19,7 @@ enum RetryPlan: Sendable {
     static let repeated = "Already retried. Select a task to retry it again."
     static let unreported = "The monitor can only retry tasks for which it has received events."
     static let succeededSince = "It has succeeded since it failed."
+    static let redone = "Its retry has succeeded."
     static let notReportedYet =
         "Its message is not available yet. If its worker has died, another Chard worker of its queue reports it as "
         + "failed soon after worker.lease_duration. Retry it then."

@@ -18,12 +18,14 @@ enum RetryStage {
     /// No worker has started the task, and the message is not in its queue.
     case vanished
     case ended
+    /// A retry of the task has succeeded.
+    case redone
 
     /// Whether the broker will not deliver the message again.
     var isOver: Bool {
         switch self {
         case .unfinished, .requeued, .revoked: false
-        case .removed, .vanished, .ended: true
+        case .removed, .vanished, .ended, .redone: true
         }
     }
 }
@@ -85,6 +87,7 @@ struct RetryStageFinder: Sendable {
 
             let generation = await readGeneration(of: repetition)
             guard generation.isSettled else { return (generation.stage, []) }
+            if generation.stage == .redone, leastAdvanced == .ended { leastAdvanced = .redone }
             if generation.stage == .vanished { leastAdvanced = .vanished }
             if generation.stage == .removed || generation.stage == .vanished { unseen.append(id) }
 
@@ -101,11 +104,9 @@ struct RetryStageFinder: Sendable {
         let hasEnded = record?.isEnded ?? false
         let stored = hasEnded ? nil : try? await monitor.storedResult(id)
         let next = try? await monitor.history.repetitions(of: [id])[id]?.last
-        return Generation(
-            record: record,
-            stage: await stage(of: repetition, record: record, stored: stored),
-            next: next
-        )
+        let stage = await stage(of: repetition, record: record, stored: stored)
+        let hasSucceeded = record?.state == "SUCCESS" || stored?.status == .success
+        return Generation(record: record, stage: stage == .ended && hasSucceeded ? .redone : stage, next: next)
     }
 
     /// The stage of one retry, for which there may be no events at all.

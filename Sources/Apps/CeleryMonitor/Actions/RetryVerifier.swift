@@ -4,7 +4,7 @@ import ChardHistory
 import ChardMonitorModel
 import ChardStores
 
-/// Asks the workers, just before a planned retry is sent, whether it would run a task twice or under a wrong name.
+/// Asks the workers, just before a planned retry is sent, whether it would run a task twice.
 ///
 /// It serves one request, and reuses the workers' replies for all of its tasks. Each check throws
 /// `PageError.badRequest` with the reason why the task is skipped.
@@ -22,7 +22,7 @@ struct RetryVerifier: Sendable {
     /// The tasks of the request, about which the workers are asked together.
     private let ids: [String]
     private var check: CachedCheck?
-    private var registered: RegisteredNames?
+    private var lateTasks: Set<String>?
 
     init(_ monitor: Monitor, ids: [String]) {
         self.monitor = monitor
@@ -58,20 +58,10 @@ struct RetryVerifier: Sendable {
         )
         if let reason = replies.objection(to: task.id, doubt: doubt) { throw PageError.badRequest(reason) }
 
-        if task.state == "STARTED", task.lost == nil, await loadRegisteredNames().acksLate.contains(name) {
+        if task.state == "STARTED", task.lost == nil, await loadLateTasks().contains(name) {
             throw PageError.badRequest(monitor.redeliveryRefusal(for: task))
         }
         try await expectUnchanged(task)
-    }
-
-    /// Checks that the name of the retry cannot be a `shadow`.
-    mutating func expectRealName(of repetition: TaskRepetition, retrying task: TaskRecord) async throws {
-        // Chard's workers and senders would have reported another name.
-        let isReported = task.sent != nil || monitor.ranOnChard(task)
-        if monitor.knowsName(of: repetition) || isReported { return }
-        guard await loadRegisteredNames().names.contains(repetition.name) else {
-            throw PageError.badRequest(repetition.unknownName)
-        }
     }
 
     /// Checks that the task has not ended or started again while the workers were asked.
@@ -93,34 +83,20 @@ struct RetryVerifier: Sendable {
         return replies
     }
 
-    private mutating func loadRegisteredNames() async -> RegisteredNames {
-        if let registered { return registered }
-        let names = await monitor.registeredNames()
-        registered = names
+    private mutating func loadLateTasks() async -> Set<String> {
+        if let lateTasks { return lateTasks }
+        let names = await monitor.lateAcknowledgedTasks()
+        lateTasks = names
         return names
     }
 }
 
 extension Monitor {
-    /// Whether the worker that ran the task has not registered its name, which must then be a `shadow`.
-    func isUnregistered(_ repetition: TaskRepetition, of task: TaskRecord) -> Bool {
-        guard !knowsName(of: repetition), task.started != nil, let worker = task.worker else { return false }
-        guard let isRegistered = catalog.isRegistered(repetition.name, on: worker) else { return false }
-        return !isRegistered
-    }
-
     /// The text that refuses to retry a task which the broker will deliver again.
     func redeliveryRefusal(for task: TaskRecord) -> String {
         let waitsLong = broker.redis != nil && !ranOnChard(task)
         let timeout = celery.configuration.broker.redis.visibilityTimeout / .seconds(1)
         return RetryPlan.redelivery(of: task, timeout: waitsLong ? timeout : nil, now: Format.now)
-    }
-
-    /// Whether the name of the retry is known to be that of a real task.
-    fileprivate func knowsName(of repetition: TaskRepetition) -> Bool {
-        let name = repetition.name
-        if repetition.isNameCertain || name.hasPrefix("celery.") { return true }
-        return catalog.description(of: name) != nil || !catalog.workers(of: name).isEmpty
     }
 
     func ranOnChard(_ task: TaskRecord) -> Bool {

@@ -10,8 +10,6 @@ struct TaskRepetition: Sendable {
     /// Of the task that is sent again.
     let id: String
     var name: String
-    /// Whether `name` is known not to be a `shadow`.
-    var isNameCertain: Bool
     var shadow: String?
     /// Nil if its worker has reported none.
     var options: MessageOptions?
@@ -34,13 +32,13 @@ struct TaskRepetition: Sendable {
         original: OriginalMessage? = nil,
         moments: [TaskMoment] = []
     ) throws(PageError) {
-        let real = original?.name ?? task.realName(moments, stored: stored)
-        guard let name = real ?? task.name else {
+        guard let name = original?.name ?? task.realName(moments, stored: stored) ?? task.name else {
             throw .badRequest("Cannot retry the task: no event contains its name.")
         }
         id = task.id
         hasSucceeded = task.state == "SUCCESS" || stored?.status == .success
-        (self.name, isNameCertain, shadow) = (name, real != nil, task.name == name ? nil : task.name)
+        self.name = name
+        shadow = task.name == name ? nil : task.name
         options = moments.last { $0.type == MessageOptions.eventType }?.text.map(MessageOptions.init(json:))
         self.original = original
         if let original {
@@ -50,7 +48,7 @@ struct TaskRepetition: Sendable {
 
         guard let extended = stored?.extended, case .array(let args) = extended.args,
             case .map(let kwargs) = extended.kwargs
-        else { throw Self.refusal("neither its message nor its arguments are stored") }
+        else { throw .badRequest(Self.notStored) }
         // The parser puts U+FFFD where a text had half an emoji.
         if extended.args.holds("\u{FFFD}") || extended.kwargs.holds("\u{FFFD}") {
             throw .badRequest(
@@ -60,19 +58,11 @@ struct TaskRepetition: Sendable {
         arguments = (args, kwargs)
     }
 
-    /// The refusal for a name that no worker has registered.
-    var unknownName: String {
-        Self.refusal("no online worker has a task named \(Format.short(name, 100)), which may be a shadow name").text
-    }
-
-    private static func refusal(_ reason: String) -> PageError {
-        .badRequest(
-            "Cannot retry the task: \(reason). Requeue its dead letter if it has one, or send it again from your "
-                + "application. A Chard worker keeps a task's message while its failure is stored in Redis. To retry "
-                + "other tasks, turn on result_extended (result_backend.extended) on the workers, and for lost tasks "
-                + "also task_track_started."
-        )
-    }
+    private static let notStored =
+        "Cannot retry the task: neither its message nor its arguments are stored. Requeue its dead letter if it has "
+        + "one, or send it again from your application. A Chard worker keeps a task's message while its failure is "
+        + "stored in Redis. To retry other tasks, turn on result_extended (result_backend.extended) on the workers, "
+        + "and for lost tasks also task_track_started."
 
     /// Returns the new task's ID, and records it for whoever looks at the old task next.
     ///

@@ -102,6 +102,8 @@ struct TaskRetries: Sendable {
         if let reason = refusal(afterRetry: last, in: retryStage) { return .refused(reason) }
         let hasSucceeded = task.state == "SUCCESS" || stored?.status == .success
         if hasSucceeded, sources.original != nil || last?.newID == task.id { return .refused(RetryPlan.succeededSince) }
+        // The original message would also run the rest of its chain again.
+        if retryStage == .redone, sources.original != nil { return .refused(RetryPlan.redone) }
 
         if let failure, sources.original == nil, monitor.celery.configuration.resultBackend.extended {
             return .refused("Its arguments are in its stored result, which cannot be read: \(failure)")
@@ -116,7 +118,6 @@ struct TaskRetries: Sendable {
             return .refused(willBeReported ? RetryPlan.notReportedYet : ActionRunner.text(error))
         }
         repetition.mark = sources.mark
-        if monitor.isUnregistered(repetition, of: task) { return .refused(repetition.unknownName) }
 
         let unseen = (stage == .removed ? [task.id] : []) + unseenRetries
         let hasRetryVanished = retryStage == .vanished
@@ -148,7 +149,7 @@ struct TaskRetries: Sendable {
     /// Why the task's own message forbids a retry, or nil if the task has ended or is lost.
     private func refusal(of task: TaskRecord, in stage: RetryStage) -> String? {
         switch stage {
-        case .removed, .vanished, .ended: nil
+        case .removed, .vanished, .ended, .redone: nil
         case .requeued: RetryPlan.requeued
         case .revoked: RetryPlan.revoked
         case .unfinished where task.isOrphaned && task.state == "STARTED": nil
@@ -160,7 +161,7 @@ struct TaskRetries: Sendable {
     /// Why an earlier retry forbids another one, or nil if it is over.
     private func refusal(afterRetry retry: Repetition?, in stage: RetryStage) -> String? {
         switch stage {
-        case .removed, .vanished, .ended:
+        case .removed, .vanished, .ended, .redone:
             return nil
         case .revoked:
             return RetryPlan.revokedRetry
@@ -220,7 +221,6 @@ struct TaskRetries: Sendable {
             } else {
                 try await verifier.expectNotRunning(task)
             }
-            try await verifier.expectRealName(of: repetition, retrying: task)
 
             let queueName =
                 if let queue { queue } else { try await monitor.retryQueue(of: task, stored, waits: true).name(choice) }

@@ -40,9 +40,7 @@ struct RetryForm: Sendable {
             var copy = Copy(
                 previewName: repetition.name,
                 previewQueue: queue.known,
-                previewValues: repetition.arguments.flatMap {
-                    KeyValues(args: $0.args, kwargs: $0.kwargs, of: repetition.name, monitor.redaction)
-                },
+                previewValues: Self.preview(repetition, monitor.redaction),
                 isOriginal: repetition.original != nil,
                 lostWarning: warning?.text
             )
@@ -59,5 +57,12 @@ struct RetryForm: Sendable {
             }
             self.copy = copy
         }
+    }
+
+    /// An original message's arguments are not shown, because its sender may have hidden them with `argsrepr`.
+    private static func preview(_ repetition: TaskRepetition, _ redaction: Redaction) -> KeyValues? {
+        guard repetition.original == nil, let (args, kwargs) = repetition.arguments else { return nil }
+        let hiding = redaction.hidingSecrets(args: .array(args), kwargs: .map(kwargs), of: repetition.name)
+        return KeyValues(args: args, kwargs: kwargs, of: repetition.name, hiding)
     }
 }

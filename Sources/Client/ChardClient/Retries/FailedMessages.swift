@@ -19,13 +19,14 @@ package struct FailedMessages: Sendable {
     package var maxTotalSize = 16 << 20
     private let client: RedisClient
     private let lifetimeSeconds: Int?
-    /// It has a hash tag, because one script uses the keys of many messages.
     private let key: String
 
     package init(_ results: RedisResults) {
         client = results.client
         lifetimeSeconds = results.commands.expiry
-        key = results.commands.prefix + "{chard-failed}"
+        let name = results.commands.prefix + "chard-failed"
+        // One script uses the keys of many messages, so a cluster must keep them in one slot.
+        key = results.commands.isCluster ? RedisSlot.tagged(name) : name
     }
 
     private var indexKeys: [String] { ["\(key).order", "\(key).entries", "\(key).total"] }

@@ -35,6 +35,9 @@ package struct MessageIdentity: Sendable, Hashable {
     /// The key under which the message's receipt is stored.
     package var receipt: UInt64 { digest ^ tag }
 
+    /// An identity with the same receipt, whose digest is not that of the same contents under another token.
+    package var exact: MessageIdentity { MessageIdentity(taskID: taskID, retries: retries, digest: receipt) }
+
     package var digestText: String { String(digest, radix: 16) }
 
     /// An identity that a task under `celery worker` can compute too, although it has no access to the body's bytes.

@@ -27,8 +27,7 @@ struct LostRunReporter: EngineComponent {
         guard let batch = await adopt(name, from: holder, in: store) else { return records.end(name.text) }
         let delivery = Delivery(recorded: batch, lane: lane)
 
-        let isRefused = await end(name, delivery)
-        let hasDeadLetter = isRefused && lane.queue.deadLetter
+        let hasDeadLetter = await end(name, delivery)
         _ = await retrier.untilDone(delivery, true, Self.operation) {
             try await store.completeNotice(of: name, hasDeadLetter: hasDeadLetter)
         }
@@ -52,7 +51,7 @@ struct LostRunReporter: EngineComponent {
         }
     }
 
-    /// Returns whether the message was refused. It is not if the run has stored its outcome.
+    /// Returns whether the message has become a dead letter. It does not if the run has stored its outcome.
     private func end(_ name: RunName, _ delivery: Delivery) async -> Bool {
         let message: TaskMessage
         do throws(MessageError) {
@@ -88,8 +87,10 @@ struct LostRunReporter: EngineComponent {
     ) async -> Bool {
         var refusal = refusal
         refusal.lostRun = name
+        let headers = RawHeaders(ofProperties: Array(delivery.batch.bytes[delivery.frame.properties]))
+        refusal.isIncomplete = headers.text(RunRecords.incompleteHeader) != nil
         await refusals.refuse(delivery, refusal, run: run)
-        return true
+        return delivery.lane.queue.deadLetter && !refusal.isIncomplete
     }
 
     // MARK: Runs that have ended

@@ -36,7 +36,7 @@ package final class LostRunSearch: EngineComponent {
                 for: celery,
                 sharesWakeUps: true
             ) { [self] _ in
-                for (holder, names) in try await pause.search({ try await store.abandoned() }) {
+                for (holder, names) in try await pause.search({ try await abandoned(in: store, pause) }) {
                     try await report(names, of: holder, unless: isAlive)
                 }
                 return nil
@@ -49,11 +49,29 @@ package final class LostRunSearch: EngineComponent {
         try await records.renew { try await DeadLetterWithdrawal(resources: resources).withdraw($0) }
     }
 
+    /// The expired records of other holders. This worker's own are deleted, without waiting for the end of a pause.
+    private func abandoned(
+        in store: any RunRecordStore,
+        _ pause: OutagePause
+    ) async throws -> [(holder: String, records: [String])] {
+        // The connection reports its own outage.
+        guard !records.isInBroker || broker.connection.isConnected else {
+            pause.begin()
+            return []
+        }
+        let found = try await store.abandoned()
+        if found.contains(where: { $0.holder == records.holder.name }) {
+            records.noteLeftovers()
+            try await renew()
+        }
+        return found.filter { $0.holder != records.holder.name }
+    }
+
     private func report(_ names: [String], of holder: String, unless isAlive: Probe) async throws {
         let runs = names.compactMap(RunName.init).sorted { $0.serial < $1.serial }.compactMap { name in
             pool.consumed.first { $0.queue.name == name.queue }.map { (name: name, lane: $0) }
         }
-        guard !runs.isEmpty, holder != records.holder.name, !isDraining else { return }
+        guard !runs.isEmpty, !isDraining else { return }
         // Where the records are in the broker, a holder that could reply would have renewed them.
         if !records.isInBroker, try await isAlive(holder) { return }
 

@@ -3,6 +3,7 @@ import ChardIO
 import ChardRedis
 import ChardServices
 import Logging
+import OrderedCollections
 import Synchronization
 
 /// This worker as the holder of records in a `RunRecordStore`. It names them, renews them, and cleans up after them.
@@ -10,8 +11,15 @@ import Synchronization
 /// A record is *live* from before it is written until its run's outcome is stored. A deletion may get lost, so each
 /// renewal deletes the records that are not live. A missing record never stops a task.
 package final class RunRecords: WorkerComponent {
+    /// Marks a record's message whose arguments were left out.
+    static let incompleteHeader = "x-chard-incomplete"
+    /// Bounds the bodies in one worker's records. More could make a small result backend evict its results.
+    private static let maxBodyBytes = 8 << 20
+
     private struct State {
-        var live: Set<String> = []
+        /// The bytes that each live record counts against `maxBodyBytes`, by its name.
+        var live: [String: Int] = [:]
+        var bodyBytes = 0
         var lastSerial = 0
         /// Counts the records that have become live.
         var additions = 0
@@ -60,20 +68,40 @@ package final class RunRecords: WorkerComponent {
     func begin(_ run: TaskRun) -> RunRecord? {
         guard applies(to: run) else { return nil }
         let began = Int(clock.wallTime / 1000)
-        let name = state.withLock { state in
+        let size = isInBroker ? 0 : run.delivery.frame.body.count
+        let (name, fits) = state.withLock { state in
             state.lastSerial += 1
             state.additions += 1
             let name = RunName(serial: state.lastSerial, began: began, holder: holder.name, queue: run.queueName).text
-            state.live.insert(name)
-            return name
+            let fits = state.bodyBytes + size <= Self.maxBodyBytes
+            state.live[name] = fits ? size : 0
+            state.bodyBytes += fits ? size : 0
+            return (name, fits)
         }
         run.state.withLock { $0.rare.recordName = name }
         guard !isInBroker else { return RunRecord(name: name) }
 
         return RunRecord(
             name: name,
-            message: run.delivery.stored(encryptedWith: configuration.encryption.keys),
+            message: fits ? run.delivery.stored(encryptedWith: configuration.encryption.keys) : withoutArguments(run),
             receipt: writesReceipt(atStartOf: run) ? run.identity.receipt : nil
+        )
+    }
+
+    /// A message with which the task's failure can be reported, but which cannot run. Empty if it cannot be encoded.
+    private func withoutArguments(_ run: TaskRun) -> [UInt8] {
+        guard var draft = try? run.message.retryDraft(eta: nil, args: [], kwargs: [:], ignoreResult: run.ignoresResult)
+        else { return [] }
+        draft.retries = run.message.retries
+        draft.headers[Self.incompleteHeader] = "arguments"
+        let now = Timestamp(microsecondsSince1970: clock.wallTime)
+        guard let message = try? celery.publication(of: draft, routingKey: run.queueName, now: now) else { return [] }
+        return StoredMessage.encode(
+            exchange: "",
+            routingKey: run.queueName,
+            properties: message.properties[...],
+            body: message.body[...],
+            keys: configuration.encryption.keys
         )
     }
 
@@ -81,13 +109,18 @@ package final class RunRecords: WorkerComponent {
     func beginAdoption(of name: RunName) -> Bool {
         state.withLock { state in
             state.additions += 1
-            return state.live.insert(name.text).inserted
+            return state.live.updateValue(0, forKey: name.text) == nil
         }
     }
 
-    func end(_ name: String) { state.withLock { _ = $0.live.remove(name) } }
+    func end(_ name: String) {
+        state.withLock { state in state.bodyBytes -= state.live.removeValue(forKey: name) ?? 0 }
+    }
 
     // MARK: Renewing
+
+    /// Makes the next renewal ask the store, which has records of this holder again, as after loading a snapshot.
+    func noteLeftovers() { state.withLock { $0.additions += 1 } }
 
     /// Renews this holder's deadline, and cleans up after the runs that have ended. An idle worker makes no request.
     ///
@@ -102,7 +135,7 @@ package final class RunRecords: WorkerComponent {
         let (ended, withdrawn) = state.withLock { state in
             let deadLetters = renewal.notices.filter(\.value).keys.sorted()
             return (
-                renewal.records.filter { !state.live.contains($0) }, deadLetters.filter { !state.live.contains($0) }
+                renewal.records.filter { state.live[$0] == nil }, deadLetters.filter { state.live[$0] == nil }
             )
         }
         try await store.delete(records: ended, notices: [], of: holder)

@@ -26,6 +26,8 @@ enum Admission {
         var textLines: [String]?
         /// Set if the message comes from the record of a run whose worker has died.
         var lostRun: RunName?
+        /// Whether that record lacks the task's arguments, so that the message must never be sent again.
+        var isIncomplete = false
 
         enum Revoked: Sendable {
             case expired
@@ -37,6 +39,7 @@ enum Admission {
         /// - Parameter isKept: Whether its queue has a dead-letter queue.
         func lines(isKept: Bool) -> [String] {
             guard reason != nil else { return [text] }
+            guard !isIncomplete else { return [text, "Its arguments were too large to keep, so it has no dead letter."] }
             let fate = isKept ? "moved to the dead-letter queue" : "discarded, because the queue has dead_letter: false"
             return (textLines ?? [text]) + ["The message has been \(fate)\(advice.isEmpty ? "" : "; \(advice)")."]
         }

@@ -11,9 +11,9 @@ struct RefusalHandler: EngineComponent {
 
     /// - Parameter run: The message's run. Nil if the message names no task of this worker.
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
-        let isKept = delivery.lane.queue.deadLetter
+        let isKept = delivery.lane.queue.deadLetter && !refusal.isIncomplete
         let python = PythonFailureHandler(resources)
-        keepForRetry(delivery, refusal, run: run)
+        if !refusal.isIncomplete { keepForRetry(delivery, refusal, run: run) }
         await report(refusal, of: delivery, isKept: isKept, python: python)
 
         // Each of the next steps fails if the message was requeued meanwhile.

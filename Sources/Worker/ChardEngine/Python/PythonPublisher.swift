@@ -89,8 +89,11 @@ final class PythonPublisher: EngineComponent {
         while true {
             do throws(BrokerError) {
                 try await declare(outgoing.declarations, again: mustRedeclare)
-                if isRetry, try await OrderedRetries(resources: resources).publish(message, of: run) { return true }
-                try await celery.publish([message])
+                let isOrdered =
+                    isRetry ? try await OrderedRetries(resources: resources).publish(message, of: run) : false
+                if !isOrdered { try await celery.publish([message]) }
+                // If the worker dies before the task returns, the task must not be reported as lost beside its retry.
+                if isRetry, resources.records.applies(to: run) { await StartCounter(context: context).markRetried(run) }
                 return true
             } catch {
                 if error.kind == .unroutable || error.isMissingExchange {

@@ -99,13 +99,15 @@ struct RecordReader: EngineComponent {
     /// remove it.
     private mutating func takeReceipt() async -> Bool {
         let leavesMark = resources.records.writesReceipt(atStartOf: run)
-        let reply = await askStore { [run, clock, isOrphan] results in
+        // An early receipt may outlast its dead letter's requeue, which only the token tells apart.
+        let identity = leavesMark ? run.identity.exact : run.identity
+        let reply = await askStore { [clock, isOrphan] results in
             // The mark comes first, so that a worker which is about to start an earlier delivery sees it, or is seen.
-            if leavesMark { try await results.addReceipt(Receipt.redeliveryMark(run.identity.receipt)) }
+            if leavesMark { try await results.addReceipt(Receipt.redeliveryMark(identity.receipt)) }
             // The receipt's age is also measured here, because the other worker's clock may be ahead.
             return try await clock.pollRecord(atMost: isOrphan ? .zero : Receipt.confirmationTime) { isOverdue in
                 let age = isOverdue ? .zero : Receipt.confirmationTime
-                let receipt = try await results.takeReceipt(of: run.identity, olderThan: age)
+                let receipt = try await results.takeReceipt(of: identity, olderThan: age)
                 return receipt == .recent ? nil : receipt == .taken
             }
         }

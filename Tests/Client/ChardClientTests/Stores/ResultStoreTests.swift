@@ -56,6 +56,9 @@ struct ResultStoreTests {
             try await store.addReceipt(message.receipt)
             #expect(try await store.takeReceipt(of: message, olderThan: .seconds(600)) == .recent)
             #expect(try await store.hasReceipt(of: message))
+            var requeued = message
+            requeued.tag = 1
+            #expect(try await store.takeReceipt(of: requeued.exact, olderThan: .zero) == .missing)
             #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .taken)
             #expect(try await store.takeReceipt(of: message, olderThan: .zero) == .missing)
         }

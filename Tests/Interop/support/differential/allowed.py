@@ -169,6 +169,7 @@ ROWS = {
         Allowed(ENDINGS, ["terminated"], ['main raised.error: "GreenletExit" -> "SystemExit"'], ("gevent",), NEWEST),
     ],
     "A cold shutdown stops a task that has no `acks_late`": [
+        Allowed(COLD, ["cancelled"], ["+ final dead-lettered"]),
         Allowed(COLD, ["cancelled"], FAILED, celery=OLDEST),
         Allowed(
             COLD,
