@@ -137,7 +137,10 @@ public final class Worker: Service {
     private func addBackgroundWork() {
         let core = core
         core.background.add { await core.leases.keep() }
-        core.background.add { await core.pipeline.lostRuns.run { try await core.isHolderAlive($0) } }
+        core.background.add {
+            await core.broker.connectionChanges.wait { core.broker.connection.isConnected }
+            await core.pipeline.lostRuns.run { try await core.isHolderAlive($0) }
+        }
         core.background.add { await core.flow.run() }
         core.background.add { await QueueLimitWatch(core).run() }
         core.background.add { await core.suspendWhilePythonCannotSign() }

@@ -55,7 +55,7 @@ package final class LostRunSearch: EngineComponent {
         _ pause: OutagePause
     ) async throws -> [(holder: String, records: [String])] {
         // The connection reports its own outage.
-        guard !records.isInBroker || broker.connection.isConnected else {
+        guard !records.isInBroker || broker.connection.problem == nil else {
             pause.begin()
             return []
         }
