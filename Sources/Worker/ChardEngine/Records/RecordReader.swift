@@ -49,7 +49,8 @@ struct RecordReader: EngineComponent {
 
     /// Waits for an earlier delivery of the message that is still running here after a lost connection.
     private mutating func waitForTwin() async {
-        let (run, running) = (run, runs.running)
+        let run = run
+        let running = runs.running
         let hadTwin = running.twin(of: run) != nil
         // This delivery may be requeued meanwhile too, and the next one would take another slot.
         await clock.pollRecord(atMost: nil) { _ in running.twin(of: run) == nil || !run.delivery.isCurrent ? () : nil }

@@ -25,8 +25,8 @@ QUIET = 22
 #: A duplicate has this many seconds to appear after the last task, and after the end of an accident.
 LINGER = 2
 LINGER_AFTER_ACCIDENT = 8
-#: Seconds from the start of a worker until it has reported the tasks of a killed one, with the default lease.
-REPORT = 75
+#: Seconds from a worker's start, or from an outage, until it has reported the tasks of a killed one. The lease is 60 s.
+REPORT = 80
 
 
 def main(seed, kind, chard, launcher, virtual_hosts):
@@ -330,7 +330,8 @@ class Fleet:
             # Celery's worker downloads a message from Redis, and uploads it again. Base64 adds a third.
             quiet += 3 * sum(task.batch.size for task in tasks) / table.SLOW_LINK["rate"]
         if self.kind == "chard" and self.redis and record.last("killed"):
-            earliest = max(earliest, record.last("ready").at + REPORT - quiet)
+            since = max(line.at for line in record.all("ready") + record.all("recovered"))
+            earliest = max(earliest, since + REPORT - quiet)
         while not self.is_complete(record := self.collect_dead_letters()):
             # Repeated starts are no progress, or a task that repeats for ever would keep the history going.
             progress = (runs[0].end or runs[0].start for runs in record.runs.values())
