@@ -124,7 +124,8 @@ def test_held_tasks_are_counted_and_not_retried(house):
     pause = house.chard("pause", "--where", "order=held")
     house.processes[house.payer].wait_for_log("paused: with order=***")
     paused = {charge(house, "held") for _ in range(3)}
-    limited = {charge(house, "limited", "pay.limited") for _ in range(3)}
+    # Their empty line stays listed for a while, so they use the key that the test of secrets expects.
+    limited = {charge(house, "limited", "pay.limited", api_key=SECRET) for _ in range(3)}
     house.eventually(lambda: listed(house, "state=paused") == paused, "the paused tasks")
     house.eventually(lambda: len(listed(house, "state=waiting") & limited) == 2, "those that wait for a slot")
     for reason, count in (("paused", 3), ("slot", 2)):
