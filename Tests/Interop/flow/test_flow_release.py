@@ -272,7 +272,7 @@ def test_a_duplicate_is_notified_when_an_at_most_once_task_dies_with_its_worker(
     site.sync()
     worker.kill()
     site.start()
-    with pytest.raises(WorkerLostError):
+    with pytest.raises(WorkerLostError, match="stopped responding while it ran the task"):
         duplicate.get(timeout=60)
     site.open()
     assert site.send("refresh", 1, hold=True).get(timeout=WAIT) == 1

@@ -210,8 +210,9 @@ def test_a_task_that_celery_mishandles_is_not_compared(control):
 def test_only_late_acknowledgement_and_a_lost_lease_allow_a_repeat(broker, kind, seconds, acks_late, is_allowed):
     history = history_of(ONE, Accident(kind, seconds), acks_late=acks_late)
     once = [event("begin", 1, workers=["a"]), event("recovered", 1 + seconds), run("0.0", 0.5, 2)]
-    rules_broken = broken(history, once, [*once, run("0.0", 20)], broker) - {"started_again"}
-    assert rules_broken == (set() if is_allowed else {"repeated"})
+    # On RabbitMQ, `started_again` applies only to an accident that spares Redis.
+    expected = {"repeated", "started_again"} if broker == "redis" and not acks_late else {"repeated"}
+    assert broken(history, once, [*once, run("0.0", 20)], broker) == (set() if is_allowed else expected)
 
 
 def test_a_task_that_was_acknowledged_early_starts_once_even_if_celery_repeats_it():
